@@ -20,7 +20,8 @@ struct images {
     json_t *fetch_pods;   /* The keys of the pods that download sources (sources/fetch_pod.c). */
     json_t *used_sources; /* See `source_copy_note_use`. */
 
-    /* The state of namespace_gc.c: when its next pass begins, and its place in the current one. */
+    /* The state of namespace_image_gc.c: when its next pass begins, and its place in the current
+     * one. */
     boot_ms_t gc_boot_ms;
     struct image_strings gc_names;
     size_t gc_next;

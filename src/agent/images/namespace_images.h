@@ -48,7 +48,7 @@ void namespace_images_remove(void *context, const char *namespace_name, const ch
                                            struct bytes object),
                              void *user);
 
-/* ---- namespace_gc.c */
+/* ---- namespace_image_gc.c */
 /* Deletes the objects of images that have no tag and that no workload or revision uses, and this
  * node's copies of images that have no object. Restores the object of a copy that is still needed.
  * Call it every few seconds. */

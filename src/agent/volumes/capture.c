@@ -1,6 +1,6 @@
 /* Hands out captures, which are crash-consistent copies of volumes in use (capture.h). A *tree* is
  * the directory that holds one. If no tree is recent enough for a request, a *round* brings one up
- * to date (capture_round.c). */
+ * to date (capture_freeze_and_copy.c). */
 #include "src/agent/volumes/capture.h"
 
 #include <stdio.h>

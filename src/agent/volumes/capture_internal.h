@@ -123,7 +123,7 @@ void capture_tree_keep(struct capture_tree *tree, uint64_t keep_ms);
 /* Removes the unused trees that have expired, or all mirrors if the disk is almost full. */
 void capture_trees_expire(struct captures *captures);
 
-/* ---- capture_copy.c, on a job's thread */
+/* ---- capture_snapshot_or_mirror.c, on a job's thread */
 /* Drops the tree's capture, and chooses the method for the next one. */
 int capture_copy_begin(struct capture_tree *tree, struct error *error);
 /* Makes one pass. `ret_cost` is set only for a mirror. */
@@ -132,13 +132,13 @@ int capture_copy_update(struct capture_tree *tree, struct dirtree_pass pass,
 /* Frees what the tree has besides a mirror. */
 void capture_copy_drop(struct capture_tree *tree);
 
-/* ---- capture_plan.c */
+/* ---- capture_groups.c */
 bool capture_needs_round(const struct capture_hold *hold);
 /* Returns a round that serves the hold, or NULL if the hold has to wait. */
 struct capture_round *capture_round_new(struct captures *captures, const struct capture_hold *hold);
 void capture_round_free(struct capture_round *round);
 
-/* ---- capture_round.c */
+/* ---- capture_freeze_and_copy.c */
 /* The job of a round. It calls the runtime, so it must end before the runtime closes. */
 void capture_round_run(void *round);
 

@@ -22,19 +22,19 @@ void images_pull(struct api_request *request);
 void images_remove(struct api_request *request);
 void images_remove_unused(struct api_request *request);
 
-/* ---- blobs.c */
+/* ---- image_blobs.c */
 void blobs_handle(struct api_request *request);
 
 /* ---- gossip.c */
 void gossip_handle(struct api_request *request);
 
-/* ---- rollback.c */
+/* ---- version_rollback_check.c */
 void rollback_handle(struct api_request *request);
 
 /* ---- trace.c */
 void trace_handle(struct api_request *request);
 
-/* ---- keys.c */
+/* ---- key_rotation.c */
 void keys_list(struct api_request *request);
 void keys_step(struct api_request *request);
 void key_clients_list(struct api_request *request);
@@ -45,7 +45,7 @@ void bans_list(struct api_request *request);
 void bans_put(struct api_request *request);
 void bans_delete(struct api_request *request);
 
-/* ---- backup.c */
+/* ---- state_backup.c */
 void backup_handle(struct api_request *request);
 
 /* ---- data_key_rotation.c */
@@ -72,7 +72,7 @@ void credentials_delete(struct api_request *request);
 void credentials_restore(struct api_request *request); /* See restore_entries.h. */
 void servers_handle(struct api_request *request);
 
-/* ---- revocations.c */
+/* ---- revocation_confirmation.c */
 void revocations_check(struct api_request *request);
 void revocations_local(struct api_request *request);
 

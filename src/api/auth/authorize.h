@@ -51,7 +51,7 @@ bool access_allows(struct api_request *request);
 /* Writes an audit line to the agent's log. */
 void access_log(struct api_request *request, const char *verb, const char *what);
 
-/* ---- escalation.c: privilege escalation checks. A failed check sends the error
+/* ---- token_exec_image_escalation.c: privilege escalation checks. A failed check sends the error
  * response. */
 /* Returns true if a service account token that this user requests must be confined to the account's
  * namespace. */

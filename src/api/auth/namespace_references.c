@@ -77,7 +77,7 @@ const struct reference references[] = {
     {&model_kind_acmeissuer, "spec.dns01.secretName", REFERENCE_TRUST,
      "the Secret is in kube-system (namespace_references.c)", NULL},
     {&model_kind_ingress, "spec.rules.host", REFERENCE_TRUST,
-     "the cluster calls that host (server_names.c)", NULL},
+     "the cluster calls that host (server_name_owners.c)", NULL},
     /* The namespace can act on the cluster. */
     {&model_kind_clusterrolebinding, "subjects", REFERENCE_TRUST,
      "accounts get rights everywhere (binding_subjects.c)", NULL},
@@ -86,9 +86,9 @@ const struct reference references[] = {
     {&model_kind_clusterrole, "", REFERENCE_TRUST,
      "widening it counts like its bindings (strategies/role_escalation.c)", NULL},
     {&model_kind_pod, "", REFERENCE_TRUST,
-     "it exceeds the baseline level and the grants (trust_changes.c)", NULL},
+     "it exceeds the baseline level and the grants (trust_admission.c)", NULL},
     {&model_kind_csidriver, "", REFERENCE_TRUST,
-     "the pods of a driver need host paths (trust_changes.c)", NULL},
+     "the pods of a driver need host paths (trust_admission.c)", NULL},
     /* Grants. */
     {&model_kind_clusterrole, "rules", REFERENCE_GRANT,
      "a host port, a host path, a capability, or reading Nodes", NULL},

@@ -39,7 +39,7 @@ const char *references_find(struct api *api, const char *namespace_name);
 bool references_use_port(struct api *api, uint16_t port);
 void references_on_change(struct api *api, struct bytes key);
 
-/* ---- server_names.c. The keys of `targets` are results of `find`. */
+/* ---- server_name_owners.c. The keys of `targets` are results of `find`. */
 /* Returns a new map from the namespaces behind the targets to the same values. */
 json_t *servers_resolve(struct api *api, json_t *targets);
 /* Returns true if an Ingress, a Gateway or a route names the host of a target. */

@@ -1,8 +1,8 @@
 /* A namespace is either confined or trusted with the nodes (docs/adr/0272).
  *
  * Invariant: no tenant can write in a namespace that has privileges, unless it has TRUST_LABEL.
- * trust.c enforces that on each request, whatever has led to the state. trust_changes.c rejects the
- * writes that would mix the two, and orders them through MODEL_ANNOTATION_USED_BY. */
+ * trust.c enforces that on each request, whatever has led to the state. trust_admission.c rejects
+ * the writes that would mix the two, and orders them through MODEL_ANNOTATION_USED_BY. */
 #ifndef SHOAL_API_AUTH_TRUST_H
 #define SHOAL_API_AUTH_TRUST_H
 
@@ -68,7 +68,7 @@ void trust_each_workload(struct api *api, const char *namespace_name, core_objec
                          void *context);
 void trust_on_change(struct api *api, struct bytes key);
 
-/* ---- trust_grants.c */
+/* ---- host_access_grants.c */
 /* Compares the pods of a canonical object with the baseline level and the namespace's grants.
  * Appends the grants that are missing to `options`, which may be NULL. */
 enum model_excess trust_excess(struct api *api, const char *namespace_name, struct bytes body,
@@ -85,7 +85,7 @@ bool trust_suggest_grant(struct api *api, const char *namespace_name, struct byt
 /* Shows a cluster administrator what a new writer gets. */
 void trust_warn_of_grants(struct api_request *request, const char *namespace_name);
 
-/* ---- trust_writers.c */
+/* ---- trust_earlier_writers.c */
 bool trust_is_from_helm(const json_t *object);
 /* Returns true if a ClusterRoleBinding names the subject, and gives it write access. */
 bool trust_writes_everywhere(struct api *api, struct rbac_subject subject);
@@ -95,7 +95,7 @@ bool trust_writes_in(struct api *api, struct rbac_subjects subjects, const char 
 bool trust_find_earlier_writer(struct api *api, const char *namespace_name,
                                const struct model_object *object, struct buf *who);
 
-/* ---- trust_changes.c. A failed check sends the error response. One that succeeds may leave a
+/* ---- trust_admission.c. A failed check sends the error response. One that succeeds may leave a
  * usage in the request, which `trust_store` must record before the request has any effect. */
 
 /* `takes_port` finds a host port that no grant would give to a tenant. */

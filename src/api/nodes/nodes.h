@@ -7,7 +7,7 @@
 /* ---- nodes_remove.c */
 bool nodes_remove(struct write *write); /* The only stage of its write. */
 
-/* ---- nodes_write.c */
+/* ---- nodes_label_taint_cordon.c */
 void nodes_write(struct api_request *request, const struct resource_path *path);
 
 /* GET /shoal/v1/heard?node=NAME|ID returns "heardBy": the nodes that have received a packet in the

@@ -85,7 +85,7 @@ struct finding {
     } schedule;
 };
 
-/* ---- list.c */
+/* ---- merging_and_limits.c */
 void scan_add(struct problem_scan *scan, const struct finding *finding);
 /* Returns the object's problem, valid until the next `scan_add`, or NULL. */
 const struct problem *scan_find(const struct problem_scan *scan, const struct finding *finding);
@@ -108,14 +108,14 @@ uint64_t scan_outage_after(const struct problem_scan *scan, const struct store_o
 /* Returns true if a run that failed at this time is assumed to have lost a pod in the outage. */
 bool scan_is_near_outage(const struct problem_scan *scan, wall_ms_t failed_wall_ms);
 
-/* ---- cluster.c */
+/* ---- down_nodes_and_majority.c */
 extern const struct problem_type problem_node_down;
 bool node_is_down(struct api *api, uint64_t node);
 void diagnose_membership(struct problem_scan *scan);
 void diagnose_nodes(struct problem_scan *scan);
 void diagnose_quarantines(struct problem_scan *scan);
 
-/* ---- credentials.c */
+/* ---- expiring_credentials_and_keys.c */
 void diagnose_credentials(struct problem_scan *scan);
 void diagnose_rotation(struct problem_scan *scan);
 void diagnose_provider(struct problem_scan *scan);
@@ -179,17 +179,17 @@ void attribute_clients(struct problem_scan *scan);
 void diagnose_autoscaler(struct problem_scan *scan, const struct store_object *object,
                          struct finding base);
 
-/* ---- volumes.c */
+/* ---- pvc_replicas_and_restores.c */
 void diagnose_pvc(struct problem_scan *scan, const struct store_object *object,
                   struct finding base);
 
-/* ---- csi.c */
+/* ---- missing_driver_stuck_attachment.c */
 void diagnose_attachment(struct problem_scan *scan, const struct store_object *object,
                          struct finding base);
 /* Takes the presented PVC. */
 void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct finding base);
 
-/* ---- network.c */
+/* ---- ingresses_and_services.c */
 void diagnose_ingress(struct problem_scan *scan, const struct store_object *object,
                       struct finding base);
 void diagnose_service(struct problem_scan *scan, const struct store_object *object,

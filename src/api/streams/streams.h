@@ -35,7 +35,7 @@ void logs_serve_archive(struct api_request *request, const char *namespace_name,
  * they are invalid. */
 bool logs_read_since(struct api_request *request, wall_ms_t *ret_wall_ms);
 
-/* ---- logs_terminated.c */
+/* ---- logs_of_deleted_pods.c */
 /* Finds a node that kept the logs of a deleted pod with this name, and
  * serves them. */
 void logs_find_terminated(struct api_request *request, const struct resource_path *path);
@@ -45,7 +45,7 @@ void logs_find_archive(struct api_request *request, const struct resource_path *
 /* Handles the request and returns true if its parameter `node` names another node. */
 bool logs_relay_to_node(struct api_request *request, const char *namespace_name);
 
-/* ---- log_history.c */
+/* ---- log_history_listing.c */
 void logs_history_handle(struct api_request *request);
 void logs_history_local(struct api_request *request);
 

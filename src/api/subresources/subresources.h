@@ -24,7 +24,7 @@ void scale_handle(struct api_request *request, const struct resource_path *path)
 /* Serves GET, PUT and PATCH. */
 void status_handle(struct api_request *request, const struct resource_path *path);
 
-/* ---- token.c */
+/* ---- service_account_token.c */
 void serviceaccounts_token_handle(struct api_request *request, const struct resource_path *path);
 
 #endif

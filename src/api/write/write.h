@@ -11,7 +11,7 @@
  * response and returns false if they are invalid. */
 bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *ret_timeout_ms);
 
-/* ---- builtin_admission.c */
+/* ---- pod_security_admission.c */
 /* Runs the admission checks. Sends an error response and returns false on
  * denial. */
 bool admission_allows(struct api_request *request, const char *key,
@@ -75,7 +75,7 @@ json_t *apply_read_config(struct api_request *request, const struct model_schema
 bool apply_merge(struct write *write);
 extern const struct write_stage apply_stages[];
 
-/* ---- builtin_admission.c */
+/* ---- pod_security_admission.c */
 /* Warns about existing workloads that violate the namespace's new Pod Security level. Always
  * returns true. */
 bool namespace_admit(struct api_request *request, const struct model_object *namespace);

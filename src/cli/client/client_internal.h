@@ -1,4 +1,4 @@
-/* The state of a client, shared by client.c and requests.c. */
+/* The state of a client, shared by client.c and retries_and_failover.c. */
 #ifndef SHOAL_CLI_CLIENT_CLIENT_INTERNAL_H
 #define SHOAL_CLI_CLIENT_CLIENT_INTERNAL_H
 

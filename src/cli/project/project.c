@@ -192,7 +192,8 @@ int project_list(const struct project *project, json_t **ret_objects, struct err
     return list_kinds(project, NULL, ret_objects, error);
 }
 
-/* The names of ConfigMaps and Secrets have random suffixes (up_names.c), and do not collide. */
+/* The names of ConfigMaps and Secrets have random suffixes (up_object_names.c), and do not collide.
+ */
 int project_list_namespace(const struct project *project, json_t **ret_objects, struct error *error)
 {
     *ret_objects = json_array();

@@ -109,10 +109,10 @@ int up_select(struct up *up, size_t names_count, struct error *error);
 /* Validates the selected services, gets their images, and completes their manifests. */
 int up_prepare(struct up *up, struct error *error);
 
-/* up_options.c: applies --scale and --exit-code-from to the loaded project's model. */
+/* up_model_overrides.c: applies --scale and --exit-code-from to the loaded project's model. */
 int up_override_model(const struct up *up, struct error *error);
 
-/* up_deploy.c: creates the services from `project.compose`, which up_fini() frees. */
+/* up_revision_and_orphans.c: creates the services from `project.compose`, which up_fini() frees. */
 void up_add_services(struct up *up, enum up_stage stage);
 void up_remove_services(struct up *up); /* Undoes that. */
 void up_fini(struct up *up);
@@ -133,14 +133,14 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
               struct error *error);
 
-/* up_revert.c: undoes what a failed up_replace_objects() did to the objects `before`, unless no
- * service was ready. `revision` is the one that had deployed them, or NULL. Prints its errors.
- * Returns true if everything but Jobs is as it was. */
+/* up_revert_on_failure.c: undoes what a failed up_replace_objects() did to the objects `before`,
+ * unless no service was ready. `revision` is the one that had deployed them, or NULL. Prints its
+ * errors. Returns true if everything but Jobs is as it was. */
 bool up_revert(const struct up *up, const json_t *revision, const json_t *before,
                const json_t *orphans);
 
-/* up_names.c: gives the objects names that are free in the namespace, or that they have there.
- * Replaces all manifests. */
+/* up_object_names.c: gives the objects names that are free in the namespace, or that they have
+ * there. Replaces all manifests. */
 int up_name_objects(struct up *up, struct error *error);
 /* The same, with the `objects` from project_list_namespace(). */
 int up_name_objects_among(struct up *up, json_t *objects, struct error *error);
@@ -196,8 +196,8 @@ int up_build_selected(struct up *up, struct error *error);
 /* Returns true if only a cluster administrator may create its pods. `workload` may be NULL. */
 bool up_needs_administrator(const json_t *workload);
 
-/* up_pull.c: pulls the images that --pull, pull_policy or an earlier up_pull_selected() ask for,
- * and pins them in the workloads. The other services keep what an earlier run has pinned. */
+/* up_pull_and_pin.c: pulls the images that --pull, pull_policy or an earlier up_pull_selected() ask
+ * for, and pins them in the workloads. The other services keep what an earlier run has pinned. */
 int up_pull(struct up *up, struct error *error);
 /* Changes the pod templates whose image was built or loaded again under the same name. A later
  * conversion, as in up_add_image_volumes(), would undo that. */
@@ -227,7 +227,8 @@ void up_note_old_pods(struct up_service *service, const json_t *pods);
  */
 bool up_is_excused(const struct up *up, const struct up_service *service);
 
-/* up_await.c: appends the present pods of a service's workload. Call it before replacing them. */
+/* await_changed_services.c: appends the present pods of a service's workload. Call it before
+ * replacing them. */
 int up_await_note_pods(const struct project *project, const json_t *object, json_t *old_pods,
                        struct error *error);
 /* Waits until the `objects` are ready without the `old_pods`, and prints the results. For a

@@ -42,7 +42,7 @@ struct run {
     json_t *job;          /* As it was created. */
 };
 
-/* ---- run_container.c */
+/* ---- run_docker_options.c */
 /* Returns a new Pod for the image and the command, or NULL if they are not valid UTF-8. */
 json_t *run_pod_of_image(const struct run *run);
 /* Applies the options for variables, ports and resources to `run->pod`. */
@@ -69,7 +69,8 @@ int run_print(const struct run *run, json_t *manifest, struct error *error);
  * new reference. */
 int run_create(struct run *run, json_t *manifest, json_t **ret_created, struct error *error);
 
-/* ---- run_pod.c and run_job.c. The first two follow it to its end, and return the exit code. */
+/* ---- run_follow_pod.c and run_follow_job.c. The first two follow it to its end, and return the
+ * exit code. */
 int run_follow_pod(const struct run *run, bool deletes);
 int run_follow_job(const struct run *run);
 /* Returns the code that Docker has for the state of a terminated container. */

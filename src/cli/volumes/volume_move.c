@@ -1,6 +1,6 @@
 /* shoal volume move. The agents copy the data and rebind the PVC
- * (src/core/controllers/volumes/moves.c). This command stops the pods after the early copy, and
- * cancels a move that fails. */
+ * (src/core/controllers/volumes/move_steps.c). This command stops the pods after the early copy,
+ * and cancels a move that fails. */
 #include "src/cli/volumes/volume_move.h"
 
 #include <stdlib.h>

@@ -1,10 +1,10 @@
 placement_inc = include_directories('include')
 placement_lib = static_library('placement', files(
     'allocator.c',
-    'eligibility.c',
+    'eligibility_selectors_taints.c',
     'gpu_choice.c',
     'gpu_suitability.c',
-    'health.c',
+    'health_and_evacuation.c',
     'preemption.c',
     'preference_list.c',
     'queue/accounts.c',
@@ -20,7 +20,7 @@ placement_lib = static_library('placement', files(
     'shared_gpus.c',
     'shortage.c',
     'source_queue.c',
-    'topology.c',
+    'topology_spread_and_affinity.c',
   ),
   include_directories: placement_inc, dependencies: [base_dep, wire_dep, model_dep], c_args: core_args)
 placement_dep = declare_dependency(link_with: placement_lib, include_directories: placement_inc,

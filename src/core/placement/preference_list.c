@@ -8,10 +8,11 @@
  * alone. One node offers the pod to a node near the top of the list (3). If none does, the nodes
  * take it in the order of the list, each waiting 300 ms longer than the one before (4).
  *
- * This module has the pure functions behind that: which nodes may run a pod (eligibility.c,
- * topology.c), which waiting pod goes first (queue/plan.c), in which order the nodes are tried
- * (this file), whether the pod fits (allocator.c), and which pods must stop for it (preemption.c).
- * The controllers supply the inputs, and act on the results.
+ * This module has the pure functions behind that: which nodes may run a pod
+ * (eligibility_selectors_taints.c, topology_spread_and_affinity.c), which waiting pod goes first
+ * (queue/plan.c), in which order the nodes are tried (this file), whether the pod fits
+ * (allocator.c), and which pods must stop for it (preemption.c). The controllers supply the inputs,
+ * and act on the results.
  *
  * THE ALGORITHM
  *

@@ -46,7 +46,7 @@
  *   prepare along with an accept is not used.
  * - Membership. The paper has an administrator add or remove one acceptor at a time. Here the
  *   voters replace themselves, any number at once, through a joint roster as in Raft. Each roster
- *   has an epoch, which is also the high part of its ballots (4.2, roster_driver.c).
+ *   has an epoch, which is also the high part of its ballots (4.2, roster_change_steps.c).
  * - Deletion. Before it frees a register, the paper's collector must reach every proposer. Here any
  *   node is a proposer, and some are usually down. Each acceptor instead keeps one ballot floor for
  *   all the keys that it has freed (6.2, garbage_collection.c).

@@ -174,7 +174,7 @@ struct operation {
     struct listing *listing;
 };
 
-/* ---- roster_driver.c */
+/* ---- roster_change_steps.c */
 enum driver_phase { DRIVER_IDLE, DRIVER_LISTING, DRIVER_COPYING, DRIVER_DECIDING };
 
 struct driver {
@@ -382,7 +382,7 @@ size_t listing_count(const struct listing *listing);
 void listing_records(struct registers *registers, struct listing *listing,
                      struct wire_register_record *ret_records);
 
-/* ---- roster_driver.c */
+/* ---- roster_change_steps.c */
 void roster_adopt(struct registers *registers, const struct register_roster *roster);
 void roster_bootstrap(struct registers *registers);
 void roster_reset(struct registers *registers);

@@ -35,7 +35,7 @@ struct gateway_record {
      */
     size_t entries_count, entries_bytes;
     size_t work;       /* The comparisons that attaching it took. */
-    bool is_too_large; /* It exceeds a limit of gateway_attach.c, and has no attachments. */
+    bool is_too_large; /* It exceeds a limit of gateway_allowed_routes.c, and has no attachments. */
 };
 
 /* One combination that a ReferenceGrant permits. `to_name` is "" for every name. */
@@ -43,7 +43,7 @@ struct grant {
     const char *to_namespace, *to_kind, *to_name, *from_namespace, *from_kind;
 };
 
-/* ---- gateway_attach.c */
+/* ---- gateway_allowed_routes.c */
 /* Decides which objects are Shoal's, and attaches the routes to listeners. Sets the usage and
  * `is_served` of their records. */
 void gateways_attach(struct ingress_table *table, const struct store *store);
@@ -59,7 +59,7 @@ const struct ingress_record *gateways_find_parent(const struct ingress_table *ta
 bool gateways_names_listener(const struct model_gateway_ref *parent,
                              const struct model_gateway_listener *listener);
 
-/* ---- gateway_claims.c */
+/* ---- gateway_hostname_claims.c */
 /* Returns true if the object can be half of a catch-all: of only `owner`, or with NULL, of anyone.
  */
 bool gateways_is_half(const struct ingress_record *record, const char *owner);

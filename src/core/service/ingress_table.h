@@ -113,7 +113,7 @@ struct ingress_record *ingress_table_find(const struct ingress_table *table, con
 struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes);
 void ingress_table_add_claim(struct ingress_table *table, struct host_owner claim);
 
-/* ---- ingress_claims.c */
+/* ---- ingress_host_claim_order.c */
 /* Adds the claims of the Ingresses, and decides host ownership and admission. Call it once after
  * each refresh. O(hosts log hosts). */
 void ingress_table_settle(struct ingress_table *table);

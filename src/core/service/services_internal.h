@@ -194,7 +194,7 @@ void services_read_pools(struct services *services, const struct store *store);
 void services_settle_floating(struct services *services);
 void services_free_pools(struct services *services);
 
-/* ---- ingress_ports.c */
+/* ---- ingress_port_reservation.c */
 /* Refreshes the Ingress table. Returns the remaining steps. */
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps);
 /* Returns true if an Ingress that is older than a request at `wall_ms` uses this port. */

@@ -3,11 +3,11 @@ parts = {
   'core': files(
     'core/alerts.c',
     'core/grouping_and_limits.c',
-    'core/message.c',
     'core/outbox_storage.c',
     'core/problem_durations.c',
-    'core/receiver.c',
+    'core/receiver_formats_and_status.c',
     'core/sender_election.c',
+    'core/webhook_payloads.c',
   ),
   'api': files(
     'api/alerter.c',

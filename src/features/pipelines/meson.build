@@ -9,12 +9,12 @@ parts = {
     'model/kinds/step_fields.c',
     'model/kinds/steps.c',
     'model/mlflow.c',
+    'model/parameters_jobs_and_outputs.c',
     'model/references.c',
-    'model/run.c',
   ),
   'core': files(
-    'core/pipeline.c',
-    'core/pipeline_run.c',
+    'core/scheduled_runs.c',
+    'core/step_order_and_states.c',
     'core/step_reuse.c',
   ),
   'api': files(

@@ -429,7 +429,7 @@ void downstream_note_request(struct downstream *client, const struct http1_head 
 /* Returns the next request number, which is never 0 (routing/load_balancing.h). */
 uint32_t downstream_next_number(struct http *http);
 
-/* canary_choice.c */
+/* canary_version_switch.c */
 struct target *canary_choose_version(struct downstream *client, const struct route *route,
                                      const struct http1_head *head);
 
@@ -512,7 +512,7 @@ void subrequest_free(struct subrequest *subrequest); /* Cancels it. Accepts NULL
 /* mirror.c: sends a copy of the client's request to `version` and discards the response. */
 void mirror_request(const struct downstream *client, struct target *version);
 
-/* retries.c */
+/* retry_rules.c */
 /* Returns true if the request could be repeated even after all of its body has been sent. */
 bool retries_is_repeatable(const struct downstream *client);
 bool retries_may_retry(const struct downstream *client);
@@ -529,7 +529,7 @@ void body_await_more(struct downstream *client);
 /* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
 bool exchange_is_too_slow(const struct downstream *client);
 
-/* exchange.c */
+/* forward_to_pod.c */
 /* Selects `version`, the route's target or its canary, as the request's destination. Replaces any
  * earlier choice. */
 void exchange_choose(struct downstream *client, struct target *version);

@@ -29,11 +29,11 @@ struct call {
     LIST_ENTRY(call) entry;
     struct h2_pod *pod;
     int32_t id;            /* 0 until the request head is complete. */
-    struct stream *stream; /* NULL once exchange.c has released it. */
+    struct stream *stream; /* NULL once forward_to_pod.c has released it. */
     struct charge *charge; /* That of the request. It is valid while `stream` is set. */
     bool connect_notified; /* The stream was notified that it is connected. */
     bool gone;             /* nghttp2 has closed the stream. */
-    bool paused;           /* exchange.c takes no output for now. */
+    bool paused;           /* forward_to_pod.c takes no output for now. */
 
     /* To the pod: */
     struct buf head;
@@ -44,7 +44,7 @@ struct call {
 
     /* From the pod: */
     struct h2_pod_response response;
-    /* Output waiting for exchange.c. It stands for `unconsumed_bytes` of HTTP/2 data. */
+    /* Output waiting for forward_to_pod.c. It stands for `unconsumed_bytes` of HTTP/2 data. */
     struct buf waiting;
     size_t unconsumed_bytes;
 };
@@ -147,7 +147,7 @@ void h2_pod_free(struct h2_pod *pod)
     close_if_unused(pod);
 }
 
-/* ---- The virtual stream that exchange.c uses */
+/* ---- The virtual stream that forward_to_pod.c uses */
 
 static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, size_t size_bytes,
                         uint32_t *ret_flags, nghttp2_data_source *source, void *user)
@@ -301,7 +301,7 @@ static const struct stream_part part = {.write = on_write,
 
 /* ---- From the pod */
 
-/* Delivers pending output to exchange.c, which may free the call. */
+/* Delivers pending output to forward_to_pod.c, which may free the call. */
 static void deliver(struct call *call)
 {
     struct buf waiting = call->waiting;

@@ -14,7 +14,7 @@ struct csi_retry {
     struct error error; /* ERROR_NONE unless the last attempt failed. */
 };
 
-/* ---- Drivers (drivers.c) */
+/* ---- Drivers (driver_registration.c) */
 
 enum csi_plugin_step {
     CSI_PLUGIN_GET_INFO,
@@ -39,7 +39,7 @@ struct csi_plugin {
     struct csi_retry retry;
 };
 
-/* ---- Volumes (volumes.c, operations.c) */
+/* ---- Volumes (mount_table.c, mount_unmount_steps.c) */
 
 /* The states of a mount point, in the order in which it passes them. It then begins again. */
 enum csi_point_state {
@@ -106,7 +106,7 @@ bool csi_retry_is_due(struct csi *csi, const struct csi_retry *retry);
 /* Records the result of an attempt. `error` is NULL after a success. */
 void csi_retry_note(struct csi *csi, struct csi_retry *retry, const struct error *error);
 
-/* drivers.c */
+/* driver_registration.c */
 
 /* Follows the registration directory, and continues the registrations. */
 void csi_drivers_advance(struct csi *csi);
@@ -114,7 +114,7 @@ void csi_drivers_free(struct csi *csi);
 /* Returns the registered driver, or fails with ERROR_NOT_FOUND. */
 const json_t *csi_driver_find(const struct csi *csi, const char *name, struct error *error);
 
-/* volumes.c */
+/* mount_table.c */
 
 void csi_volumes_load(struct csi *csi);
 /* Returns true if there is a mount or a link at `point`. Sets `is_network` if that shows it. */
@@ -123,14 +123,14 @@ bool csi_point_inspect(struct csi_volume *volume, const struct csi_point *point)
 void csi_volumes_advance(struct csi *csi);
 void csi_volumes_free(struct csi *csi);
 
-/* operations.c */
+/* mount_unmount_steps.c */
 
 /* Starts the next operation, if one is due and none is in progress. */
 void csi_operation_start_next(struct csi_volume *volume);
 /* Returns the name of the operation in progress, or NULL. */
 const char *csi_operation_name(const struct csi_volume *volume);
 
-/* set_group.c */
+/* fs_group.c */
 
 /* Applies fsGroup to the current mount of a `struct csi_volume`, in a child process. Returns 0 or
  * an errno. */

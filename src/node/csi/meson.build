@@ -1,12 +1,12 @@
 csi_inc = include_directories('include')
 csi_lib = static_library('csi', files(
     'csi.c',
-    'drivers.c',
+    'driver_registration.c',
+    'fs_group.c',
     'messages.c',
-    'operations.c',
+    'mount_table.c',
+    'mount_unmount_steps.c',
     'records.c',
-    'set_group.c',
-    'volumes.c',
   ),
   include_directories: csi_inc, c_args: gnu_source,
   dependencies: [base_dep, os_dep, model_dep, dirtree_dep, grpc_dep, pool_dep, jansson_dep, sodium_dep])

@@ -37,7 +37,7 @@ void device_find_cdi(struct device_table *table, const char *root);
 int cdi_add_edits(struct arena *arena, struct device_edits *edits, const char *root,
                   const json_t *json, struct error *error);
 
-/* ---- nvidia_gpus.c */
+/* ---- nvidia_gpu_discovery.c */
 
 /* Fills in the table's GPUs and the driver's version. */
 void nvidia_list_gpus(struct device_table *table, const char *root,
@@ -45,12 +45,12 @@ void nvidia_list_gpus(struct device_table *table, const char *root,
 /* Looks up a character device's major number in /proc/devices. Returns 0 if it is not there. */
 uint32_t nvidia_major_of(const char *root, const char *name);
 
-/* ---- nvidia_smi.c */
+/* ---- nvidia_smi_health.c */
 
 /* Updates the health, memory and usage of the table's GPUs. */
 void nvidia_check_gpus(struct device_table *table, const char *root);
 
-/* ---- nvidia_files.c */
+/* ---- nvidia_driver_files.c */
 
 /* Returns the directory with the driver's libraries, or NULL. Prefers those of `version`, and sets
  * `ret_matches` if it has found them. */

@@ -277,7 +277,7 @@ void podnet_forget_unanswered_flows(struct podnet *podnet);
  * the host lacked the address or the rules. */
 void podnet_forget_missed_flows(struct podnet *podnet);
 
-/* ---- service_routes.c */
+/* ---- cluster_ip_routes.c */
 bool podnet_is_in_service_range(const struct podnet *podnet, uint32_t ip);
 bool podnet_has_frontend_at(const struct frontend *frontends, size_t count, uint32_t ip);
 /* Returns true if `ip` is in the Service range and has a frontend. O(frontends). */
@@ -322,7 +322,7 @@ void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bo
 void podnet_put_held(struct nft *nft, const struct frontend *frontend, bool add);
 struct frontend_key podnet_frontend_key(const struct frontend *frontend);
 
-/* ---- client_rules.c */
+/* ---- affinity_and_source_ranges.c */
 #define AFFINITY_GROUPS_COUNT 4
 void podnet_put_affinity_maps(struct nft *nft);
 /* Adds or deletes the affinity timeout of a frontend. */

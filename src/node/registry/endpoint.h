@@ -49,8 +49,8 @@ int endpoint_send(struct endpoint *endpoint, const struct endpoint_request *requ
 int endpoint_get(struct endpoint *endpoint, const char *path, const char *headers,
                  struct http_exchange **ret_exchange, struct error *error);
 
-/* token.c: builds the Authorization header line for a response's challenge, with a token or a
- * password. Fails with ERROR_DENIED if no credentials apply. */
+/* basic_and_bearer_auth.c: builds the Authorization header line for a response's challenge, with a
+ * token or a password. Fails with ERROR_DENIED if no credentials apply. */
 int token_authorize(const struct endpoint *endpoint, const struct http_exchange *rejection,
                     char **ret_authorization, struct error *error);
 

@@ -1,12 +1,12 @@
 registry_inc = include_directories('include')
 registry_lib = static_library('registry',
   files(
+    'basic_and_bearer_auth.c',
     'challenge.c',
     'config.c',
     'credentials.c',
     'endpoint.c',
     'push.c',
-    'token.c',
   ),
   client_only ? [] : files('client.c', 'credential_helpers.c', 'registry.c'), # The client only pushes.
   include_directories: registry_inc,

@@ -301,7 +301,7 @@ struct runtime {
     bool warm; /* The default seccomp filter is compiled or queued. */
 };
 
-/* lifecycle/pod_state.c */
+/* lifecycle/pod_state_and_order.c */
 struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtime_pod *pod);
 void managed_pod_free(struct managed_pod *pod);
 void managed_pod_begin(struct managed_pod *pod);
@@ -358,7 +358,7 @@ void resize_fini(struct managed_pod *pod);
 bool resize_needs_restart(const struct managed_container *container);
 struct container_size resize_actual_size(const struct managed_container *container);
 
-/* lifecycle/stop.c */
+/* lifecycle/prestop_and_grace_period.c */
 void container_stop(struct managed_container *container, uint32_t grace_ms);
 /* Continues a stop that was requested while the container started, if any. */
 void container_stop_launched(struct managed_container *container);
@@ -423,7 +423,7 @@ int adopt_load(struct runtime *runtime, struct error *error);
 void adopt_first(struct runtime *runtime);
 void adopt_link(struct runtime *runtime);
 
-/* exec/action.c: runs the handlers of probes and lifecycle hooks. */
+/* exec/handler_and_timeout.c: runs the handlers of probes and lifecycle hooks. */
 struct action_result {
     bool success;
     bool is_inconclusive; /* It failed because the shim or the response's parser did. */
@@ -445,7 +445,7 @@ void action_on_exec_exited(struct runtime *runtime, const struct shim_message *e
 void job_exec(struct action_run *run);
 void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error);
 
-/* exec/probes.c */
+/* exec/probe_stages.c */
 /* Runs a container's postStart hook, and then starts its probes. An adopted container repeats a
  * hook that the previous agent did not see succeed. */
 void probes_start(struct managed_container *container);

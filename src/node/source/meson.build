@@ -2,10 +2,10 @@ source_inc = include_directories('include')
 source_lib = static_library('source', files(
     'channel.c',
     'download.c',
-    'file.c',
     'hugging_face.c',
-    'listing.c',
-    'request.c',
+    'include_exclude_listing.c',
+    'redirects_and_rate_limits.c',
+    'resumable_file.c',
     's3.c',
   ),
   include_directories: source_inc, c_args: gnu_source,

@@ -48,7 +48,7 @@ struct source {
     struct source_lane lanes[IMAGE_TREE_LANES]; /* The first one reads the listing. */
 };
 
-/* ---- listing.c */
+/* ---- include_exclude_listing.c */
 json_t *source_parse_patterns(const char *list);
 /* Adds a copy of `file` with this path, if the patterns select it. */
 int source_add_file(struct source *source, const char *path, const struct source_file *file,
@@ -58,7 +58,7 @@ int source_add_only_file(struct source *source, const char *path, struct error *
 /* Fails if there is no file, or if a pattern has matched none. */
 int source_send_listing(struct source *source, struct error *error);
 
-/* ---- file.c */
+/* ---- resumable_file.c */
 void source_file_url(const struct source *source, const struct source_file *file, struct buf *url);
 void source_parse_etag(const char *text, char ret_etag[static SOURCE_ETAG_BYTES]);
 /* Requests the file's first byte, to learn its size and its ETag. */
@@ -66,7 +66,7 @@ int source_probe_file(struct source *source, struct source_file *file, struct er
 int source_send_file(struct source_lane *lane, const struct source_file *file,
                      uint64_t offset_bytes, struct error *error);
 
-/* ---- request.c */
+/* ---- redirects_and_rate_limits.c */
 /* Sends a GET and follows redirects. `range` is "FIRST-[LAST]" or NULL. Fails unless the status is
  * 200, or 206 or 416 for a range. The exchange is valid until the lane's next request. */
 int source_get(struct source_lane *lane, const char *url, const char *range,

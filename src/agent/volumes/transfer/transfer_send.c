@@ -1,5 +1,5 @@
-/* The sending side of transfer.c. It compares a capture of the volume with the receiver's copy, and
- * streams the difference. */
+/* The sending side of transfer_receive.c. It compares a capture of the volume with the receiver's
+ * copy, and streams the difference. */
 #include "src/agent/volumes/transfer/transfer_send.h"
 
 #include <errno.h>

@@ -126,7 +126,7 @@ bool schedule_is_set(const struct service *service, const struct model_path *pat
 /* Returns the new spec of a CronJob that runs the service's Job. */
 json_t *schedule_spec(const struct service *service);
 
-/* ---- build.c, pod.c and resources_placement_updates.c */
+/* ---- build.c, hostname_dns_sysctls.c and resources_placement_updates.c */
 
 spec_converter service_build;
 spec_converter pod_dns_options, pod_dns_search, pod_extra_hosts, pod_grace_period, pod_groups,
@@ -137,7 +137,7 @@ spec_converter deploy_constraints, deploy_cpu_limit, deploy_cpu_quota, deploy_cp
 /* Call it after the fields that request GPUs have been converted. */
 void deploy_share_gpu(struct service *service, const struct model_path *path);
 
-/* ---- user_privileges_healthcheck.c and environment.c */
+/* ---- user_privileges_healthcheck.c and environment_and_command.c */
 
 spec_converter container_capabilities, container_health, container_hook, container_logging,
     container_privileged, container_pull_policy, container_read_only, container_security_options,
@@ -168,7 +168,7 @@ bool templates_are_in(const char *text);
 /* Has the node expand the service's templates, and rejects those that it cannot. */
 void templates_convert(struct service *service, const struct model_path *path);
 
-/* ---- ports.c and networks.c */
+/* ---- published_ports_and_ingress.c and networks.c */
 
 spec_converter ports_ingress, ports_publish;
 /* Returns true if a port is published under a fixed number on all addresses. */
@@ -193,14 +193,14 @@ json_t *network_modes_provider_pod(const struct conversion *conversion, const ch
 bool network_modes_is_host(const struct conversion *conversion, const char *name);
 bool network_modes_have_host(const struct conversion *conversion);
 
-/* ---- groups.c */
+/* ---- groups_sharing_storage.c */
 
 /* Restricts each service whose network is shared to the nodes where the others can run. */
 void groups_place_providers(const struct conversion *conversion);
 /* Makes the PVCs that services mount together name each other. */
 void groups_annotate(struct conversion *conversion);
 
-/* ---- volumes.c, binds.c and file_copies.c */
+/* ---- volumes.c, bind_mounts.c and configs_secrets_and_files.c */
 
 /* Where and how a volume is mounted. */
 struct mount {

@@ -55,7 +55,7 @@ bool is_ip_address(const char *text);
 json_t *canonical_map(struct compose_source *source, const struct spec_field *fields, json_t *value,
                       const struct model_path *path);
 
-/* ---- merge.c */
+/* ---- override_merging.c */
 
 spec_identifier identify_config, identify_path, identify_port, identify_route, identify_secret,
     identify_subnet, identify_target, identify_text, identify_whole;
@@ -80,19 +80,19 @@ bool is_regular_file(const char *path);
 void paths_resolve_service(const struct scope *scope, json_t *service);
 void paths_resolve_project(const struct scope *scope, json_t *model);
 
-/* ---- files.c */
+/* ---- include_and_extends.c */
 
 /* Reads and merges a list of files, with everything that they include and extend. */
 json_t *load_files(const struct scope *scope, const json_t *names);
 
-/* ---- normalize.c */
+/* ---- defaults_profiles_env_files.c */
 
 /* Adds the defaults and values that depend on the scope in which a service was defined. */
 void normalize_scope(const struct scope *scope, json_t *model);
 /* Turns the merged files into the model. `profiles` lists the active ones. */
 void normalize_project(const struct scope *scope, const json_t *profiles, json_t *model);
 
-/* ---- check.c */
+/* ---- consistency_checks.c */
 
 /* Checks what a single file may leave to another: required fields, null values and duplicates. */
 void check_merged(struct compose_source *source, json_t *model);
@@ -104,7 +104,7 @@ json_t *check_order(struct compose_source *source, json_t *services);
 /* Returns the number of containers of a service. */
 int64_t replicas_of(const json_t *service);
 
-/* ---- discover.c */
+/* ---- files_and_project_name.c */
 
 /* Finds and loads the project's files, and sets its name, directory and model. */
 void discover_project(struct compose_project *project, const struct compose_options *options);

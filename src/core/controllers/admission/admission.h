@@ -115,7 +115,7 @@ bool admission_is_matched(const struct reconcile_context *ctx,
                           const struct control_workload *workload, const struct version *version);
 struct admission_slot *admission_slot_at(struct workload_admission *state, uint32_t ordinal);
 
-/* ---- quotas/admitted_usage.c */
+/* ---- quotas/webhook_added_usage.c */
 /* Adds what the workload's mutated pods use beyond its template to `used`. */
 void admission_add_usage(const struct control *control, const struct store *store,
                          const uint8_t workload_uid[static 16],
@@ -147,7 +147,7 @@ uint32_t admitter_rank(const struct reconcile_context *ctx,
 void gates_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                      uint32_t ordinal, const struct admission_record *record);
 
-/* ---- quotas/mutated_pods.c */
+/* ---- quotas/reject_mutated_pods.c */
 /* Appends a message and returns false if the mutated workload's pod does not fit the quotas. */
 bool admission_fits_quotas(const struct reconcile_context *ctx,
                            const struct control_workload *workload,

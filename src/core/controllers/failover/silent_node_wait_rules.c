@@ -19,8 +19,8 @@
  * INVARIANTS
  *
  * - A wait only limits the cost of a mistake. It never proves that a pod has stopped. Where two
- *   copies must not run, a lease provides that proof (leases/leases.c, volume_fencing.c), and no
- *   result of this file shortens one.
+ *   copies must not run, a lease provides that proof (leases/renewal_and_expiry.c,
+ * volume_fencing.c), and no result of this file shortens one.
  * - Time counts only while this node could have heard the silent one. On a node in a minority,
  *   silence therefore permits nothing but a spare replica.
  * - A node that was removed or forgotten is not waited for.

@@ -2,9 +2,9 @@
  *
  * A node confirms that the volume is still its own by rewriting the binding's register, before it
  * starts the first pod. If the binding is `leased`, each rewrite is also a lease, and pods get a
- * deadline as in leases/leases.c. The node then extends the lease without writes. The voters
- * report for how long it has done neither, so another node can see that the lease has expired. Its
- * compare-and-set then fails if the lease was renewed or extended after all.
+ * deadline as in leases/renewal_and_expiry.c. The node then extends the lease without writes. The
+ * voters report for how long it has done neither, so another node can see that the lease has
+ * expired. Its compare-and-set then fails if the lease was renewed or extended after all.
  *
  * Only the volume's node changes `leased`. It sets the flag after its pods have deadlines, and
  * lifts the deadlines after it has cleared the flag. Likewise, it relies on a longer lease after it

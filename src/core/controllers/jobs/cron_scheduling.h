@@ -27,7 +27,7 @@ struct schedule_kind {
                      const uint8_t uid[static 16], struct schedule_end *ret_end);
 };
 
-/* Marks a Job whose pods run only under the lease of its CronJob (leases/leases.c). */
+/* Marks a Job whose pods run only under the lease of its CronJob (leases/renewal_and_expiry.c). */
 #define SCHEDULE_ANNOTATION_LEASED "shoal.dev/forbids-concurrency"
 
 /* Returns true if the CronJob's runs must not overlap or repeat. Both sides of a partition would

@@ -5,7 +5,7 @@
 
 #include "src/core/controllers/control_internal.h"
 
-/* What a node remembers of a run-to-completion workload (jobs/job_outcomes.c). */
+/* What a node remembers of a run-to-completion workload (jobs/job_pod_results.c). */
 struct control_run {
     struct slot_outcome *slots; /* For a gang, `succeeded` refers to the last attempt. */
     uint32_t slots_count;

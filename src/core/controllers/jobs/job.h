@@ -1,4 +1,4 @@
-/* What the Job controller shares with jobs/job_progress_and_ttl.c and jobs/job_outcomes.c. */
+/* What the Job controller shares with jobs/job_progress_and_ttl.c and jobs/job_pod_results.c. */
 #ifndef SHOAL_CONTROLLERS_JOBS_JOB_H
 #define SHOAL_CONTROLLERS_JOBS_JOB_H
 

@@ -1,5 +1,5 @@
-/* Sends the requests that acquire, extend and release the leases of pods. leases.c decides what a
- * lease permits.
+/* Sends the requests that acquire, extend and release the leases of pods. renewal_and_expiry.c
+ * decides what a lease permits.
  *
  * A lease has at most one outstanding request. An acquisition returns a ballot, with which the node
  * then extends the lease every second, without a disk write. If an extension is refused, for

@@ -1,4 +1,4 @@
-/* Acquires, extends and releases the leases of pods (leases/leases.c). */
+/* Acquires, extends and releases the leases of pods (leases/renewal_and_expiry.c). */
 #ifndef SHOAL_CONTROLLERS_LEASES_LEASE_REQUESTS_H
 #define SHOAL_CONTROLLERS_LEASES_LEASE_REQUESTS_H
 

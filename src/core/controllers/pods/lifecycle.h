@@ -40,7 +40,7 @@ struct assign_options {
     size_t notify_first_count;
 };
 
-/* ---- assign.c */
+/* ---- node_admission.c */
 /* Returns why the state of this node keeps it from accepting the pod, or NULL. */
 const char *assign_obstacle(const struct reconcile_context *ctx, const struct model_workload *spec,
                             uint32_t ordinal);
@@ -67,7 +67,7 @@ void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
 /* Stops the workload's pods whose drain time has expired. */
 void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload);
 
-/* ---- leases/leases.c: leases that keep two pods of one name from running at once */
+/* ---- leases/renewal_and_expiry.c: leases that keep two pods of one name from running at once */
 /* `pod_disrupt` stops a pod that is still wanted but was deleted, evicted or preempted. Its
  * assignment gets this reason, which a Job's podFailurePolicy can match. */
 #define REASON_DISRUPTED "Disrupted"

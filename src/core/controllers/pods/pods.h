@@ -4,11 +4,11 @@
 
 #include "src/core/controllers/control_internal.h"
 
-/* ---- failed_cleanup.c: failed pods that give up their slots */
+/* ---- failed_pod_cleanup.c: failed pods that give up their slots */
 /* Removes failed local pods. The last one of each slot stays visible for a while. */
 void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
 
-/* ---- jobs/gang_ranks.c: the local pods of a gang */
+/* ---- jobs/gang_join_and_leave.c: the local pods of a gang */
 /* Stops the ranks of attempts that are over. Returns true if that made `view` outdated. */
 bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
                       const struct workload_view *view);
@@ -20,7 +20,7 @@ void ranks_join_attempt(const struct reconcile_context *ctx, const struct worklo
  * workload is not a gang. */
 bool ranks_allow_start(const struct workload_view *view, const struct pod_info *pod);
 
-/* ---- readiness.c */
+/* ---- readiness_gates.c */
 /* Sets the assignment's readiness from that of the pod's containers and readiness gates. */
 void readiness_apply(const struct reconcile_context *ctx, struct control_pod *pod,
                      struct wire_assignment *assignment);

@@ -20,7 +20,7 @@ static bool has_images(const struct wire_assignment *assignment)
     return assignment->containers_count > 0;
 }
 
-/* Lets the revision history record the pod's image IDs (rollouts/revisions.c). */
+/* Lets the revision history record the pod's image IDs (rollouts/revision_history.c). */
 static void record_images(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct store_object *object = workload_object(ctx->view->store, pod->workload);

@@ -1,4 +1,4 @@
-/* Looks up the pods that a workload lacks. queue/demand.c lists them. */
+/* Looks up the pods that a workload lacks. queue/list_vacancies.c lists them. */
 #include "src/core/controllers/queue/vacancies.h"
 #include "base/bisect.h"
 #include "src/core/controllers/state/workloads.h"

@@ -12,9 +12,9 @@ enum vacancy_room : uint8_t {
     ROOM_GAINED,  /* It has waited, and has had a place since `room_boot_ms`. */
 };
 
-/* A pod that a slot lacks. queue/demand.c lists a workload's vacancies in the order of their slots,
- * and queue/queue.c records what the queue decides about them. These are only facts.
- * scheduling/vacancy_state.h derives from them what this node does. */
+/* A pod that a slot lacks. queue/list_vacancies.c lists a workload's vacancies in the order of
+ * their slots, and queue/enqueue_and_wake.c records what the queue decides about them. These are
+ * only facts. scheduling/vacancy_state.h derives from them what this node does. */
 struct vacancy {
     uint64_t template_hash;
     boot_ms_t since_boot_ms; /* Since when the pod may be created, unless `is_blocked` is set. */

@@ -1,5 +1,5 @@
-/* Adds up the usage of a ResourceQuota. The writes of clients (quota_check.c) and of controllers
- * are checked against it. */
+/* Adds up the usage of a ResourceQuota. The writes of clients (reject_writes_over_quota.c) and of
+ * controllers are checked against it. */
 #include "controllers/quota_usage.h"
 
 #include <stdio.h>

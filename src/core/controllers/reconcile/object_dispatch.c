@@ -159,8 +159,8 @@ static void mark_owners(const struct marking *marking, const struct store_object
         mark_key(marking, owners[i].key);
 }
 
-/* Queues an object's owners (see jobs/job_outcomes.c) and their owners. For example, a CronJob is
- * reconciled when its Job's progress changes. */
+/* Queues an object's owners (see jobs/job_pod_results.c) and their owners. For example, a CronJob
+ * is reconciled when its Job's progress changes. */
 static void wake_owners(const struct marking *marking, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];

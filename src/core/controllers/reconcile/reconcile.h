@@ -4,7 +4,7 @@
 
 #include "src/core/controllers/control_internal.h"
 
-/* ---- pods/evictions.c */
+/* ---- pods/taint_and_drain_evictions.c */
 void evictions_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct slot_assignments *slots, const struct slot_action *actions);
 

@@ -15,7 +15,7 @@
  * Neither is mutual exclusion. Nodes whose views differ can both take the slot, and the one with
  * the worse assignment then stops its pod (proto/placement.md 6).
  *
- * If no node has room, the vacancy waits in the queue (queue/queue.c), and may preempt
+ * If no node has room, the vacancy waits in the queue (queue/enqueue_and_wake.c), and may preempt
  * (preemption.c). Once the queue has a place for it, it gets a proposer again.
  *
  * vacancy_state.c decides which of these applies to a vacancy, and until when. This file collects

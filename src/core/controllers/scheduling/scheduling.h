@@ -13,7 +13,7 @@
 void pods_check_affinity(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct workload_view *view, struct candidates *candidates);
 
-/* ---- queue/demand.c */
+/* ---- queue/list_vacancies.c */
 /* Rebuilds `workload->vacancies`. O(slots + pods). */
 void demand_update(const struct reconcile_context *ctx, struct control_workload *workload,
                    const struct slot_assignments *slots, const struct slot_action *actions);
@@ -34,7 +34,7 @@ struct quota_meter;
 void usage_record(struct quota_meter *meter, struct control_workload *workload,
                   struct place_workload own);
 
-/* ---- queue/queue.c */
+/* ---- queue/enqueue_and_wake.c */
 /* Replaces the workload's entries in the queue, and notes which vacancies have a place. Call this
  * right after `demand_update`. */
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -100,7 +100,7 @@ struct control_pod {
     /* When this node next tries to bind the pod's mirror; 0 until that is found necessary. */
     boot_ms_t bind_boot_ms;
     uint64_t followed_hlc; /* The version of its Pod object that `resize_follow` last saw, or 0. */
-    /* The cached state of the readiness gates (pods/readiness.c). */
+    /* The cached state of the readiness gates (pods/readiness_gates.c). */
     enum { GATES_UNKNOWN, GATES_OPEN, GATES_CLOSED } gates;
 };
 

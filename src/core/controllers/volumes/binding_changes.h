@@ -1,6 +1,6 @@
 /* Runs the operations that change a PVC's binding (effect/volume_request.h), for clients and for
  * this node's own controllers. binding_changes.c does the reading, copying and writing. What an
- * operation does to the binding is a pure decision, in moves.c or rebinding.c. */
+ * operation does to the binding is a pure decision, in move_steps.c or adoption_check.c. */
 #ifndef SHOAL_CONTROLLERS_VOLUMES_BINDING_CHANGES_H
 #define SHOAL_CONTROLLERS_VOLUMES_BINDING_CHANGES_H
 
@@ -49,7 +49,7 @@ void binding_change_free(struct control *control, struct binding_change *change)
 void binding_changes_take_report(struct control *control, const struct replica_report *report);
 void binding_changes_abandon(struct control *control, uint64_t ticket);
 
-/* ---- moves.c, rebinding.c */
+/* ---- move_steps.c, adoption_check.c */
 enum binding_decision {
     DECISION_FAIL, /* `error` says why. */
     DECISION_KEEP, /* The binding needs no change. */

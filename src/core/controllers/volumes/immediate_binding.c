@@ -38,7 +38,7 @@ static boot_ms_t reserve_volume(const struct object_view *view, const struct obj
     boot_ms_t again_boot_ms = view->now.boot_ms + STANDBY_MS;
     struct pv_choice choice;
     const struct store_object *binding = pv_binding_or_reservation(view->store, pvc);
-    if (binding != NULL) /* Its volume may have to grow (persistent_volumes.c). */
+    if (binding != NULL) /* Its volume may have to grow (pv_creation_and_reclaim.c). */
         tasks_schedule(ctx->control, binding->key, view->now.boot_ms);
     if (binding != NULL || !model_binding_key(pvc->key, pvc->uid, key))
         return BOOT_MS_NEVER;

@@ -202,7 +202,7 @@ struct controller {
     /* Pod names are stable, so a new pod waits until a deleted pod of the same name is gone. */
     bool has_stable_names;
     /* Two pods of one name never run at once, even during a partition. A pod runs only while its
-     * node holds a lease on the name (leases/leases.c). */
+     * node holds a lease on the name (leases/renewal_and_expiry.c). */
     bool leased;
     /* A permanently failed pod keeps its slot. Otherwise it is replaced and stays visible for a
      * while. A succeeded pod always keeps its slot. */

@@ -1,8 +1,8 @@
 /* Finds the replicas of a Deployment that have exited for good (model/pod/compose_settings.h).
  *
  * A finished pod shows that by itself, but it disappears when its node is drained or removed. Its
- * node therefore also writes a verdict for the slot (pods/failed_cleanup.c), which holds until the
- * user changes the Deployment and so its metadata.generation. */
+ * node therefore also writes a verdict for the slot (pods/failed_pod_cleanup.c), which holds until
+ * the user changes the Deployment and so its metadata.generation. */
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "src/core/controllers/state/progress_records.h"

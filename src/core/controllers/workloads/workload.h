@@ -42,7 +42,7 @@ void deaths_note(const struct reconcile_context *ctx, struct control_workload *w
 bool deaths_note_own(const struct reconcile_context *ctx, struct control_workload *workload,
                      const struct wire_assignment *assignment);
 
-/* ---- jobs/job_outcomes.c */
+/* ---- jobs/job_pod_results.c */
 /* Updates the outcomes of a run-to-completion workload from its assignments and progress object.
  * Does nothing for other workloads. Call after `workload_refresh`. O(assignments of the
  * workload). */

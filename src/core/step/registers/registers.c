@@ -149,7 +149,7 @@ static void deliver_register_response(struct core *core, const struct register_r
 }
 
 /* Parses the node ID at the start of a pod lease's holder string
- * (core/controllers/leases/leases.c). Returns 0 if there is none. */
+ * (core/controllers/leases/renewal_and_expiry.c). Returns 0 if there is none. */
 static uint64_t node_of(struct bytes holder)
 {
     uint64_t node = 0;

@@ -112,7 +112,7 @@ void journal_write(struct outbox *outbox, struct buf *body);
 /* Returns true if another journal has taken over everything in this one. */
 bool journal_is_superseded(const struct store *store, const struct store_object *journal);
 
-/* ---- message.c */
+/* ---- webhook_payloads.c */
 struct message {
     enum alerts_format format;
     const char *cluster_id, *node_name;

@@ -1,5 +1,5 @@
 /* Runs each operation in a thread, and streams its output to the client. The operations themselves
- * are in configure.c, catalog.c, restore_image.c and restore_volume.c. */
+ * are in configure.c, list_backups.c, restore_image.c and restore_volume.c. */
 #include "src/features/backups/agent/operations.h"
 
 #include <string.h>

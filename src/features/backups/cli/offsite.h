@@ -58,8 +58,8 @@ int offsite_check_copies(const struct offsite *offsite, const json_t *backup, co
 /* Implements `shoal restore --backup`. Returns an exit code. */
 int offsite_restore(struct cli *cli, const struct cli_arguments *arguments);
 
-/* ---- restore_entries.c. `lines` are those of a backup. Each function reports what it cannot
- * restore, and counts that in `objects` as skipped. */
+/* ---- restore_nodes_and_access.c. `lines` are those of a backup. Each function reports what it
+ * cannot restore, and counts that in `objects` as skipped. */
 
 /* Restores the labels and taints of nodes, which pods and volumes need first. */
 void entries_restore_nodes(const struct offsite *offsite, const json_t *lines,
@@ -69,7 +69,7 @@ void entries_restore_nodes(const struct offsite *offsite, const json_t *lines,
 void entries_restore_access(const struct offsite *offsite, const json_t *lines,
                             struct backup_objects *objects);
 
-/* ---- restore_volumes.c */
+/* ---- restore_new_pvcs.c */
 
 struct volume_restore {
     const struct offsite *offsite;

@@ -66,7 +66,7 @@ struct builds {
     uv_timer_t start_timer;
 };
 
-/* ---- builds.c */
+/* ---- build_sessions_and_limit.c */
 /* Receives the result of announcing the images. */
 void build_on_announced(void *user, const struct error *error);
 

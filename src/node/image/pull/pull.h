@@ -1,5 +1,5 @@
 /* Internals of a pull, shared by pull.c (manifests and the index entry), pull_layer.c (one layer)
- * and pull_transfer.c (resumable blob transfers). */
+ * and pull_retries.c (resumable blob transfers). */
 #ifndef SHOAL_IMAGE_PULL_H
 #define SHOAL_IMAGE_PULL_H
 

@@ -3,7 +3,7 @@
  * restarted agent knows all pods. In `nft list ruleset` syntax, with the Service range
  * 10.96.0.0/12:
  *
- *   chain virtual {   # here and in "node", client_rules.c checks the client first
+ *   chain virtual {   # here and in "node", affinity_and_source_ranges.c checks the client first
  *       ip daddr . meta l4proto . th dport @held queue to 21320   # with a hold queue
  *       # One rule per bucket count in `spreads`; here 16:
  *       dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
@@ -163,8 +163,8 @@ static void put_random_spread(struct nft *nft, const char *chain, uint32_t bucke
     end_frontend_rule(nft);
 }
 
-/* Hashes the client's address over the buckets of its group (client_rules.c), or over all
- * buckets if it has none. */
+/* Hashes the client's address over the buckets of its group (affinity_and_source_ranges.c), or over
+ * all buckets if it has none. */
 static void put_sticky_spread(struct nft *nft, const char *chain, uint32_t buckets)
 {
     const uint32_t first = STICKY_OFFSET + buckets, share = buckets / AFFINITY_GROUPS_COUNT;

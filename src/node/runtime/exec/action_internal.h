@@ -1,4 +1,5 @@
-/* A running probe, hook or exec session. Shared by action.c, exec_job.c and network_probe.c. */
+/* A running probe, hook or exec session. Shared by handler_and_timeout.c, exec_job.c and
+ * network_probe.c. */
 #ifndef SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
 #define SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
 

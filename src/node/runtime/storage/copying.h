@@ -99,7 +99,7 @@ bool copying_is_unwritten_since(const struct stat *now, const struct stat *old);
  * then does the kernel grant a read lease. An open() meanwhile would send SIGIO, which is fatal. */
 bool copying_is_at_rest(int path_fd, const struct stat *old);
 
-/* ---- copy_replace.c */
+/* ---- copy_replace_or_keep.c */
 
 /* Returns who has written the file at `path`. Equal contents do not make a file the project's.
  * Otherwise a fetch of a database would expose it to the next local change. */

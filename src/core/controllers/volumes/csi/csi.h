@@ -13,7 +13,7 @@
 /* How often the node that a VolumeAttachment or a pin names is checked. */
 #define CSI_SURVEY_MS 10000
 
-/* ---- external_claims.c: the PVCs of local pods */
+/* ---- pvc_provisioning.c: the PVCs of local pods */
 /* Lists the external PVCs of a pod that has yet to start. Stops the pod and returns false if a
  * driver cannot use that many volumes on this node. */
 bool external_claims_admit(const struct reconcile_context *ctx, struct control_pod *pod,
@@ -33,21 +33,21 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
 void attachments_take_mounts(struct control *control, const struct control_view *view,
                              const struct volume_event *event);
 
-/* ---- external_volumes.c: PersistentVolumes */
+/* ---- pv_release_and_expansion.c: PersistentVolumes */
 /* Records in the status of the volume's PVC that this node has finished its expansion. */
 void external_volumes_finish_expansion(const struct reconcile_context *ctx,
                                        const struct attachment *attachment);
 
-/* ---- attachments.c */
+/* ---- local_attachment_loop.c */
 void attachments_run(const struct reconcile_context *ctx);
 
-/* ---- attaching.c */
+/* ---- attach_and_detach_steps.c */
 /* Takes the next step to attach the volume for its pods, or to detach one that has none. Returns
  * true once that is done, and otherwise sets `obstacle`. */
 bool attaching_advance(const struct reconcile_context *ctx, struct attachment *attachment,
                        bool has_pods);
 
-/* ---- attachment_objects.c: VolumeAttachments */
+/* ---- detach_from_lost_nodes.c: VolumeAttachments */
 /* Returns true if deleting the VolumeAttachment makes its attacher revoke the node's access. */
 bool attachment_object_is_fenced(const struct store_object *object);
 /* Deletes the VolumeAttachment, but only once the attacher has responded to it. An earlier deletion

@@ -211,7 +211,7 @@ void replication_object_written(struct control *control, const struct store *sto
 /* Reconciles the volumes that are due. Each is due at least every VOLUME_TICK_MS. */
 void replication_run(const struct reconcile_context *ctx);
 
-/* ---- volumes/binding_requests.c */
+/* ---- volumes/binding_register_access.c */
 void replication_on_response(struct control *control,
                              const struct control_register_response *response);
 /* Writes `binding`, with the idle period unless that is 0, on the conditions in `write`. */
@@ -257,17 +257,17 @@ bool fencing_can_yield(const struct control_view *view, const struct tracked_vol
 bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms);
 void fencing_note_replaced(struct control *control, const char *claim_key);
 
-/* ---- failover/volume_handover.c: the volume's node */
+/* ---- failover/volume_handover_before_exit.c: the volume's node */
 void handover_begin(struct control *control);
 
-/* ---- replica_nodes.c: the volume's node */
+/* ---- replica_node_choice.c: the volume's node */
 /* Chooses the nodes that keep the replicas of the volume's group. */
 void replica_nodes_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume);
 /* Returns true if `node` is up and has a complete replica of the volume's current data. */
 bool replica_is_complete(const struct control_view *view, const struct group_volume *volume,
                          uint64_t node);
 
-/* ---- local_replica.c: a node with a replica */
+/* ---- replica_refresh_and_removal.c: a node with a replica */
 void replica_take_report(struct control *control, const struct replica_report *report);
 void replica_take_orphans(struct control *control, const struct replica_orphan *orphans,
                           size_t count);

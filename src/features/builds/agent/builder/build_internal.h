@@ -151,7 +151,7 @@ struct stage {
     bool is_kept; /* The stage's layers are already part of an image in the archive. */
 };
 
-/* ---- cache.c */
+/* ---- layer_cache.c */
 
 struct cached {
     char key[IMAGE_DIGEST_BYTES_MAX];
@@ -273,7 +273,7 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
                const char *upper, const char *work, const char *target, struct error *error);
 void unmount_tree(const char *target);
 
-/* Defined in run.c. */
+/* Defined in run_step.c. */
 int runner_new(struct build *build, struct runner **ret_runner, struct error *error);
 void runner_free(struct runner *runner);
 /* Runs a step on top of the given layers and moves its changes to `upper`. */
@@ -282,7 +282,7 @@ int runner_run(struct runner *runner, const struct step *step,
 /* Returns true after SIGINT, SIGTERM or SIGHUP, which a runner catches. */
 bool runner_is_interrupted(struct runner *runner);
 
-/* Defined in cache.c. */
+/* Defined in layer_cache.c. */
 int cache_open(struct cache *cache, const char *images_dir, const struct build_options *options,
                struct error *error);
 void cache_close(struct cache *cache);

@@ -23,7 +23,7 @@ int path_open_parent(int root_fd, const char *path, bool no_links);
 int path_create_directories(int root_fd, const char *path, const struct image_user *owner,
                             struct error *error);
 
-/* ---- copy.c */
+/* ---- copy_files_and_metadata.c */
 
 struct copy_options {
     int root_fd;                    /* The directory that target paths are relative to. */
@@ -93,7 +93,7 @@ int inputs_check(const struct build *build, const struct step *step, struct erro
 int download(struct build *build, const char *url, const char *checksum, int fd,
              struct error *error);
 
-/* ---- copy_step.c */
+/* ---- copy_destination_and_owner.c */
 
 /* Runs a COPY, ADD or WORKDIR step in `root_fd`, where the layers of `tree` are mounted. */
 int copy_step(const struct inputs *inputs, const struct tree *tree, int root_fd,

@@ -178,7 +178,7 @@ static void remember_gpu(struct device_table *table, const struct device_gpu *ea
 {
     struct device_gpu *gpu = find_present(table, earlier->bus);
     if (gpu != NULL && earlier->is_present) {
-        gpu->problem = earlier->problem; /* NULL or a static string of nvidia_smi.c. */
+        gpu->problem = earlier->problem; /* NULL or a static string of nvidia_smi_health.c. */
         gpu->has_mig = earlier->has_mig;
         gpu->is_reported = earlier->is_reported;
         gpu->memory_total_bytes = earlier->memory_total_bytes;

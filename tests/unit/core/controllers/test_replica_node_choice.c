@@ -901,7 +901,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("core/controllers/replica_nodes");
+    Suite *suite = suite_create("core/controllers/replica_node_choice");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
