@@ -12,7 +12,7 @@ TREE = {
     "src/agent/agent_internal.h": "struct agent {\n    int loop;\n    /* Private from here on. */\n    int keys, more;\n};\n",
     "src/agent/keys/keys.c": "use(agent->loop, agent->keys);",
     "src/core/controllers/control_internal.h": "/* Private from here on. */\nint leases;\n};\n",
-    "src/core/controllers/leases/renewal_and_expiry.c": "use(ctx->control->leases);",
+    "src/core/controllers/leases/leases.c": "use(ctx->control->leases);",
     "src/core/controllers/state/workloads.h": "struct control_workload {\n    /* ---- Written by pods/ */\n    bool has_ended;\n};\n",
     "src/core/step/core_internal.h": "/* Private from here on. */\nint acks;\n};\n",
     "src/core/step/writes/acks.c": "use(core->acks);",

@@ -37,7 +37,7 @@ parts = {
   ),
   'cli': files(
     'cli/args_labels_secrets.c',
-    'cli/build_context.c',
+    'cli/build_context_and_warnings.c',
     'cli/build_pod.c',
     'cli/context_files_to_send.c',
     'cli/image_build.c',

@@ -29,7 +29,7 @@ network_lib = static_library('network', files(
     'policies/policy_table.c',
     'ports/host_listeners.c',
     'ports/host_ports.c',
-    'ports/port_table.c',
+    'ports/port_table_ownership_expiry.c',
     'probe_endpoints.c',
     'repair.c',
     'route_overlaps.c',

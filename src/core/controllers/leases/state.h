@@ -4,7 +4,7 @@
 
 #include "controllers/control.h"
 
-/* See leases/lease_stops.c. Further slots overwrite the oldest. */
+/* See leases/lease_stops_counter.c. Further slots overwrite the oldest. */
 #define LEASE_STOPS_MAX 128
 struct lease_stops {
     struct stopped_slot {
