@@ -34,7 +34,7 @@ ALLOWED = [
     ("strerror", {"base/error"}, "words for a failed system call of a shell; the core itself makes none"),
     ("strtoul", {"base/address", "model"}, "digits to a number"),
     ("strtod strtol strtoull __errno_location", {"model", "certificates"}, "digits to a number, with its range error"),
-    ("json_*", {"model", "controllers", "gateway", "service", "step/cluster_resources", "step/cluster_floating",
+    ("json_*", {"model", "controllers", "gateway", "service", "step/cluster_floating_address_holders",
                 "alerts", "backups", "certificates", "pipelines"},
      "jansson on memory; model/encoding/json/json.c fixes the seed of its tables"),
     ("json_load_file json_loadf json_loadfd json_load_callback json_dump_file json_dumpf json_dumpfd", set(),
