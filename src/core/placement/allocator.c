@@ -212,7 +212,7 @@ bool place_allocator_fits(const struct place_allocator *allocator,
                     capacity->cpu_milli, reason) ||
         is_short_of("memory", AMOUNT_BYTES, requests->memory_bytes, allocator->memory_bytes,
                     capacity->memory_bytes, reason) ||
-        is_short_of("ephemeral storage", AMOUNT_BYTES, requests->ephemeral_bytes,
+        is_short_of("ephemeral-storage", AMOUNT_BYTES, requests->ephemeral_bytes,
                     allocator->ephemeral_bytes, capacity->ephemeral_bytes, reason))
         return false;
     if (lacks_devices(allocator, workload, reason))

@@ -176,7 +176,7 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
                     reason) ||
         is_short_of("memory", AMOUNT_BYTES, requests->memory_bytes, used->memory_bytes,
                     capacity->memory_bytes, reason) ||
-        is_short_of("ephemeral storage", AMOUNT_BYTES, requests->ephemeral_bytes,
+        is_short_of("ephemeral-storage", AMOUNT_BYTES, requests->ephemeral_bytes,
                     used->ephemeral_bytes, capacity->ephemeral_bytes, reason))
         return true;
     if (place_gpus_are_short(place_gpus_of(capacity), requests, used->held_gpus, reason))

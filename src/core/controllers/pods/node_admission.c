@@ -209,8 +209,6 @@ static void reject(const struct reconcile_context *ctx, struct control_pod *pod,
     if (obstacle->cause == CAUSE_SHORTAGE) {
         ASSERT(obstacle->resource != NULL);
         TEXT_FORMAT(reason, "OutOf%s", obstacle->resource);
-        if (strchr(reason, ' ') != NULL)
-            *strchr(reason, ' ') = '-'; /* A reason has no spaces, but "ephemeral storage" does. */
     } else if (obstacle->cause == CAUSE_HOST_PORT) {
         TEXT_FORMAT(reason, "NodePorts");
     }

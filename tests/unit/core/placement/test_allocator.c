@@ -74,7 +74,7 @@ static const struct {
      "not enough memory: the pod requests 1, 0 of 1000 free"},
     {{.requests = {.ephemeral_bytes = 2000}},
      {.requests = {.ephemeral_bytes = 1}},
-     "not enough ephemeral storage: the pod requests 1, 0 of 1.9Ki free"},
+     "not enough ephemeral-storage: the pod requests 1, 0 of 1.9Ki free"},
     {{.requests = {.extended = &gpus_4, .extended_count = 1}},
      {.requests = {.extended = &gpus_1, .extended_count = 1}},
      "not enough nvidia.com/gpu: the pod requests 1, 0 of 4 free"},

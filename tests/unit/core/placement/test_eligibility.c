@@ -311,7 +311,7 @@ static const struct {
     {{.memory_bytes = (uint64_t)100 << 40},
      "not enough memory: the pod requests 100Ti, the node has 1000"},
     {{.ephemeral_bytes = 2001},
-     "not enough ephemeral storage: the pod requests 2001, the node has 2000"},
+     "not enough ephemeral-storage: the pod requests 2001, the node has 2000"},
 };
 
 START_TEST(a_shortage_names_the_resource_and_amounts)
