@@ -246,7 +246,7 @@ bool old_runs_remove_oldest(const struct old_runs *runs, bool must_free_claim)
         if (is_own_finished_run(runs, job))
             own[count++] = job;
     ARRAY_SORT(own, count, compare_oldest_first);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count && !client_is_interrupted(runs->client); i++)
         if ((!must_free_claim || holds_claim(runs, own[i])) &&
             remove_run(runs, own[i], must_free_claim, &ERROR_INIT) > 0)
             return true;

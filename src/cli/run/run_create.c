@@ -261,15 +261,11 @@ static int create_own_object(const struct run *run, const json_t *object, struct
                : post_manifest(run, object, "", NULL, error);
 }
 
-static void delete_own_objects(const struct run *run, const json_t *objects, size_t count)
+static void delete_own_object(const struct run *run, const json_t *object)
 {
-    for (size_t i = 0; i < count; i++) {
-        buf_auto_t path = BUF_INIT;
-        const json_t *object = json_array_get(objects, i);
-        resource_path(kind_of(object), run->namespace_name, field_text(object, "metadata.name"),
-                      &path);
-        (void)client_delete(run->client, buf_text(&path), &ERROR_INIT);
-    }
+    buf_auto_t path = BUF_INIT;
+    resource_path(kind_of(object), run->namespace_name, field_text(object, "metadata.name"), &path);
+    (void)client_delete(run->client, buf_text(&path), &ERROR_INIT);
 }
 
 /* A second signal gives the same code as a rejection by the API, which has created nothing. */
@@ -301,7 +297,15 @@ static int create_objects(const struct run *run, const json_t *manifest, json_t 
     if (is_prepared && may_have_succeeded(error))
         return error_prefix(error, "%s %s may have been created, and may run",
                             kind_of(manifest)->name, buf_text(&run->name));
-    delete_own_objects(run, objects, count);
+    /* If another run has taken the name, its Job mounts the PVCs. The Secret's name is random, so
+     * it is safe to delete one whose creation has had no response. */
+    const bool has_lost_name = is_prepared && error->code == ERROR_EXISTS;
+    for (size_t i = 0; i <= count && i < json_array_size(objects); i++) {
+        const json_t *object = json_array_get(objects, i);
+        if (kind_of(object)->owns_volume_data ? i < count && !has_lost_name
+                                              : i < count || may_have_succeeded(error))
+            delete_own_object(run, object);
+    }
     return -1;
 }
 

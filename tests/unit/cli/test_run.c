@@ -353,6 +353,58 @@ START_TEST(a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back)
 }
 END_TEST
 
+/* The other run has replaced the unused PVC with its own. */
+START_TEST(a_run_that_loses_its_name_leaves_the_workspace_to_the_winner)
+{
+    static const struct fake_exchange script[] = {
+        WHO_AM_I, {.status = 201, .body = "{}"}, {.status = 201, .body = "{}"}, ALREADY_EXISTS};
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    ck_assert_int_eq(run.code, 125);
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* A second signal also leaves the outcome of a request unknown. */
+START_TEST(a_secret_that_may_have_been_created_is_deleted)
+{
+    static const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        {.request = "POST /api/v1/namespaces/default/secrets", .status = 504},
+        {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
+         .status = 200},
+        {.status = 200},
+    };
+    fake_home = "/private";
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "-eHOME", "i");
+    ck_assert_int_eq(run.code, 125);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_signal_ends_the_removal_of_earlier_runs)
+{
+    static const char pvc[] = OLD_WORKSPACE("\"deletionTimestamp\":\"\"");
+    static const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 403, .body = "{\"message\":\"exceeded quota: persistentvolumeclaims=1\"}"},
+        {.status = 200,
+         .body = "{\"items\":[" FINISHED_JOB("alice") "," FINISHED_JOB("alice") "]}"},
+        {.status = 200, .body = pvc},
+        {.status = 200, .body = pvc},
+        {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
+         .status = 200,
+         .interrupts = true},
+        {.status = 200, .body = pvc},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--name=new", "i");
+    ck_assert_int_eq(run.code, 130);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_name_is_not_taken_from_another_user)
 {
     static const struct fake_exchange script[] = {
@@ -376,6 +428,9 @@ int main(void)
     tcase_add_test(tcase, results_are_fetched_after_the_last_pod_has_stopped);
     tcase_add_test(tcase, a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back);
     tcase_add_test(tcase, a_name_is_not_taken_from_another_user);
+    tcase_add_test(tcase, a_run_that_loses_its_name_leaves_the_workspace_to_the_winner);
+    tcase_add_test(tcase, a_secret_that_may_have_been_created_is_deleted);
+    tcase_add_test(tcase, a_signal_ends_the_removal_of_earlier_runs);
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
     tcase_add_loop_test(tcase, a_signal_during_its_creation_stops_the_job, 0, 2);
     tcase_add_test(tcase, a_signal_before_its_creation_leaves_nothing);
