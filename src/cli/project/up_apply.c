@@ -219,8 +219,9 @@ int up_apply_quietly(const struct up *up, json_t *manifest, struct error *error)
 static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;
-    if ((!up->is_rollback && route_keys_record(&up->project, manifest, error) < 0) ||
-        apply_own(up, manifest, &applied, error) < 0)
+    const int result = up->is_rollback ? route_keys_refresh(&up->project, manifest, error)
+                                       : route_keys_record(&up->project, manifest, error);
+    if (result < 0 || apply_own(up, manifest, &applied, error) < 0)
         return project_prefix_error(&up->project, manifest, error);
     if (!string_equal(applied.result, "unchanged"))
         up_print_change(up, up_service_of(up, manifest), manifest, applied.result);

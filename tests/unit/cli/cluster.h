@@ -44,6 +44,8 @@ const char *shoal_exits(int code, int node, const char *input, const char *forma
     __attribute__((format(printf, 4, 5)));
 #define SHOAL(node, ...)      shoal_exits(0, node, NULL, __VA_ARGS__)
 #define APPLY(node, manifest) shoal_exits(0, node, manifest, "apply -f -")
+/* Is called once, when a command next pauses. It may run other commands. */
+extern void (*shoal_meanwhile)(void);
 
 /* Returns the number of Ready pods on the node `on`, or on all if that is 0. `app` may be NULL. */
 int ready_pods(int via, const char *app, int on);

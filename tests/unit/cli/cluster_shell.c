@@ -17,8 +17,14 @@ struct client;
 void __wrap_client_sleep(struct client *client, uint32_t duration_ms);
 uint64_t __wrap_client_now_ms(struct client *client);
 
+void (*shoal_meanwhile)(void);
+
 void __wrap_client_sleep(struct client *client, uint32_t duration_ms)
 {
+    void (*const meanwhile)(void) = shoal_meanwhile;
+    shoal_meanwhile = NULL;
+    if (meanwhile != NULL)
+        meanwhile();
     cluster_run(duration_ms);
 }
 

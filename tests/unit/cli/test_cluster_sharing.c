@@ -516,6 +516,40 @@ START_TEST(the_models_of_an_endpoint_share_their_tokens)
 }
 END_TEST
 
+static char new_secret[128];
+
+static const char *secret_of_route(void)
+{
+    return SHOAL(1, "get ingresses -o jsonpath={.items[*].metadata.annotations.nginx\\.ingress\\."
+                    "kubernetes\\.io/auth-secret}");
+}
+
+static void replace_token(void)
+{
+    become("bob", ROUTE("token: new"), NULL);
+    SHOAL(1, UP " llm --yes");
+    TEXT_COPY(new_secret, secret_of_route());
+}
+
+/* The command waits for db before it gets to the route. The loop covers `up` and `rollback`. */
+START_TEST(a_waiting_command_does_not_revive_a_token)
+{
+    static const char slow[] = PROJECT(SERVICE("db", "init: true") SERVICE(
+        "llm", "depends_on: [db], x-shoal: {ingress: {host: a.example, port: 80, tls: false, "
+               "token: old}}"));
+    deploy_as_alice(slow, NULL);
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    become("alice", slow, NULL);
+    shoal_meanwhile = replace_token;
+    if (_i == 0)
+        EXPECT_MATCH(fails(UP), "the token of a.example/ has been replaced");
+    else
+        SHOAL(1, "rollback --wait=false");
+    EXPECT_HAS(new_secret, "token");
+    ck_assert_str_eq(secret_of_route(), new_secret);
+}
+END_TEST
+
 /* ---- Files that a checkout lacks */
 
 static void measure_volumes(void *context, void (*done)(void *user, json_t *volumes), void *user)
@@ -796,6 +830,7 @@ int main(void)
     tcase_add_test(tcase, an_ignored_model_replaces_that_of_another_user_only_with_consent);
     tcase_add_loop_test(tcase, old_files_do_not_revive_a_token, 0, 2);
     tcase_add_loop_test(tcase, a_failed_up_replaces_no_token, 0, 2);
+    tcase_add_loop_test(tcase, a_waiting_command_does_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
     tcase_add_test(tcase, a_rollback_restores_the_files_that_its_checkout_lacked);
     tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);

@@ -204,6 +204,15 @@ int route_keys_check(const struct project *project, const json_t *manifest, cons
                      project_name(record), project->namespace_name);
 }
 
+/* The command may have waited for minutes since route_keys_check(). */
+static int check_again(const struct project *project, const json_t *manifest, struct error *error)
+{
+    json_auto_t *objects = NULL;
+    return project_list(project, &objects, error) < 0
+               ? -1
+               : route_keys_check(project, manifest, objects, error);
+}
+
 int route_keys_record(const struct project *project, const json_t *manifest, struct error *error)
 {
     buf_auto_t line = BUF_INIT, lines = BUF_INIT;
@@ -217,5 +226,16 @@ int route_keys_record(const struct project *project, const json_t *manifest, str
         return add_line(project, record, &lines, buf_text(&line), error);
     if (line.size_bytes == 0 && lines.size_bytes > 0 && !is_last_line(&lines, LINE_KEYS))
         return add_line(project, record, &lines, LINE_KEYS, error);
+    return is_last_line(&lines, buf_text(&line)) ? 0 : check_again(project, manifest, error);
+}
+
+int route_keys_refresh(const struct project *project, json_t *manifest, struct error *error)
+{
+    if (rule_of(manifest) == NULL)
+        return 0;
+    json_auto_t *manifests = json_pack("[O]", manifest), *states = json_pack("[[]]");
+    if (project_list_kind(project, project_kind(manifest), json_array_get(states, 0), error) < 0)
+        return -1;
+    (void)route_keys_keep(manifests, states);
     return 0;
 }
