@@ -83,31 +83,27 @@ static const char *without_ascent(const char *path)
 }
 
 /* The name of a PVC does not tell "./a/b" from "./a-b", or "../live/data" from "../test/data". */
-static int check_local_path(const json_t *live, const json_t *old_mount, const json_t *manifest,
-                            struct error *error)
+static int check_local_path(const json_t *pvc, const json_t *manifest, struct error *error)
 {
-    const char *target = field_text(old_mount, "mountPath");
-    json_auto_t *old_path = mounts_local_path(live, target);
-    json_auto_t *new_path = mounts_local_path(manifest, target);
-    buf_auto_t before = BUF_INIT, after = BUF_INIT;
-    describe_storage(live, old_mount, &before);
-    describe_storage(manifest, mounts_at(manifest, target), &after);
-    if (old_path == NULL || new_path == NULL || before.size_bytes == 0 ||
-        !string_equal(buf_text(&before), buf_text(&after)) ||
+    json_auto_t *old_path = mounts_local_path(pvc), *new_path = mounts_local_path(manifest);
+    if (old_path == NULL || new_path == NULL ||
         string_equal(without_ascent(json_text(old_path)), without_ascent(json_text(new_path))))
         return 0;
     return error_set(error, ERROR_CONFLICT,
-                     "its data in %s is that of %s, and %s would get the same; rename that "
-                     "directory, or delete this workload first if it has only moved",
-                     buf_text(&before), json_text(old_path), json_text(new_path));
+                     "its data is that of %.100s, and %.100s would get the same; rename that "
+                     "directory, or if it has only moved, run: shoal annotate pvc %s -n "
+                     "%s " COMPOSE_ANNOTATION_LOCAL_PATHS "-",
+                     json_text(old_path), json_text(new_path), project_name(pvc),
+                     field_text(pvc, "metadata.namespace"));
 }
 
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error)
 {
+    if (project_kind(manifest)->owns_volume_data)
+        return check_local_path(live, manifest, error);
     const json_t *mounts = mounts_list(live);
     JSON_ARRAY_FOREACH (mount, mounts)
-        if (check_mount(live, mount, manifest, error) < 0 ||
-            check_local_path(live, mount, manifest, error) < 0)
+        if (check_mount(live, mount, manifest, error) < 0)
             return -1;
     return 0;
 }

@@ -678,6 +678,26 @@ START_TEST(a_missing_directory_brings_no_earlier_files_back)
 }
 END_TEST
 
+/* The loop covers the two ways in which the names of PVCs are ambiguous. */
+START_TEST(another_directory_does_not_get_the_data_that_down_has_kept)
+{
+    static const char *const projects[][2] = {
+        {PROJECT(SERVICE("api", "volumes: ['./a/b:/data']")),
+         PROJECT(SERVICE("job", "volumes: ['./a-b:/other']"))},
+        {PROJECT(SERVICE("api", "volumes: ['../live/data:/data']")),
+         PROJECT(SERVICE("api", "volumes: ['../test/data:/data']"))}};
+    provide_volumes();
+    deploy_as_alice(projects[_i][0], NULL);
+    SHOAL(1, "down");
+    become("alice", projects[_i][1], NULL);
+    EXPECT_HAS(fails(UP " --yes"), "would get the same");
+    deploy_as_alice(projects[_i][0], NULL);
+    SHOAL(1, "annotate pvc %s compose.shoal.dev/local-paths-",
+          _i == 0 ? "shop-dir-a-b" : "shop-dir-data");
+    deploy_as_alice(projects[_i][1], NULL);
+}
+END_TEST
+
 START_TEST(a_missing_directory_around_another_mount_is_not_emptied)
 {
     static const char compose[] = PROJECT(SERVICE("web", "volumes: ['./data:/data:ro']")
@@ -837,6 +857,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_ignored_file_of_another_checkout_is_deleted_only_with_consent, 0,
                         2);
     tcase_add_test(tcase, a_missing_directory_brings_no_earlier_files_back);
+    tcase_add_loop_test(tcase, another_directory_does_not_get_the_data_that_down_has_kept, 0, 2);
     tcase_add_test(tcase, a_missing_directory_around_another_mount_is_not_emptied);
     tcase_add_loop_test(tcase, a_forged_revision_gives_a_removed_service_no_volume_of_the_host, 0,
                         2);

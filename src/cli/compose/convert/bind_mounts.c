@@ -227,7 +227,11 @@ static void mount_claim(struct service *service, const char *from, struct mount 
     char name[NAME_BYTES_MAX];
     json_auto_t *holder = find_holder(service->conversion, from);
     json_auto_t *subpath = locate_in_claim(service->conversion, from, json_text(holder), name);
-    json_auto_t *annotations = json_pack("{s:s}", MODEL_ANNOTATION_COMPOSE_BIND, "true");
+    json_auto_t *paths =
+        json_pack("{s:o}", "/", portable_path(service->conversion, json_text(holder)));
+    MEM_AUTO char *text = json_dump_text(paths, JSON_COMPACT);
+    json_auto_t *annotations = json_pack("{s:s, s:s}", MODEL_ANNOTATION_COMPOSE_BIND, "true",
+                                         COMPOSE_ANNOTATION_LOCAL_PATHS, text);
     mount.subpath = json_text(subpath);
     volumes_add_storage(
         service,
