@@ -478,7 +478,7 @@ static int refuse_dial(void *context, const uint8_t pod_uid[static 16], uint16_t
                        const struct api_dial_callbacks *callbacks, void **ret_dial,
                        struct error *error)
 {
-    return error_set(error, ERROR_UNAVAILABLE, "connection refused");
+    return error_set_cause(error, ERROR_UNAVAILABLE, CAUSE_CONNECTION_REFUSED, "no response");
 }
 
 /* The service never listens, so an `up` that waits fails before it changes the route. The loop

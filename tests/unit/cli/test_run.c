@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/status/cause.h"
 #include "tests/unit/cli/fake.h"
 
 #define WHO_AM_I {.status = 201, .body = "{\"status\":{\"userInfo\":{\"username\":\"alice\"}}}"}
@@ -389,7 +390,9 @@ START_TEST(a_signal_ends_the_removal_of_earlier_runs)
     static const struct fake_exchange script[] = {
         WHO_AM_I,
         {.status = 201, .body = "{}"},
-        {.status = 403, .body = "{\"message\":\"exceeded quota: persistentvolumeclaims=1\"}"},
+        {.status = 403,
+         .headers = CAUSE_HEADER ": QuotaOfLeftovers\r\n",
+         .body = "{\"message\":\"full\"}"},
         {.status = 200,
          .body = "{\"items\":[" FINISHED_JOB("alice") "," FINISHED_JOB("alice") "]}"},
         {.status = 200, .body = pvc},
