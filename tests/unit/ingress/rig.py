@@ -140,17 +140,23 @@ def same_port():
             udp.close()
 
 
+def spawn(command, sources, prepare=lambda: None):
+    """Starts the command with the descriptors `sources` as 3, 4 and so on. `pass_fds` cannot do that: it requires those numbers to be
+    open here, and the garbage collector may close one at any time. Python's other descriptors are closed on exec."""
+
+    def place():
+        for index, number in enumerate([os.dup2(fd, 900 + i, inheritable=False) for i, fd in enumerate(sources)]):
+            os.dup2(number, 3 + index)
+        prepare()
+
+    return subprocess.Popen(command, preexec_fn=place, close_fds=False)
+
+
 def start_api_proxy(exe, pair):
     """Starts the API proxy as the agent does, with a result of `make_certificate`. Returns its process, control socket and port."""
     control, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
-    with theirs, listen() as listener:
-
-        def place():
-            sources = [theirs.fileno(), listener.fileno(), os.open("/dev/null", os.O_RDONLY)]
-            for index, number in enumerate([os.dup2(fd, 900 + i) for i, fd in enumerate(sources)]):
-                os.dup2(number, 3 + index)
-
-        process = subprocess.Popen([exe, "api-proxy"], preexec_fn=place, pass_fds=(3, 4, 5))
+    with theirs, listen() as listener, open("/dev/null") as null:
+        process = spawn([exe, "api-proxy"], [theirs.fileno(), listener.fileno(), null.fileno()])
         control.send(b"\3" + b"".join(map(text, pair)))
         return process, control, listener.getsockname()[1]
 
@@ -183,16 +189,11 @@ class Edge:
         self.connect()
 
     def start(self):
-        numbers = [held.fileno() for held in self.sockets]
-
-        def place():
-            high = [os.dup2(number, 100 + index) for index, number in enumerate(numbers)]
-            for index, number in enumerate(high):
-                os.dup2(number, 3 + index)
+        def limit_files():
             if self.files_max is not None:
                 resource.setrlimit(resource.RLIMIT_NOFILE, (self.files_max // 2, self.files_max))
 
-        return subprocess.Popen([self.exe, "edge"], preexec_fn=place, pass_fds=range(3, 3 + len(numbers)))
+        return spawn([self.exe, "edge"], [held.fileno() for held in self.sockets], limit_files)
 
     def connect(self):
         if self.agent is not None:
