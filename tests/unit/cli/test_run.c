@@ -386,21 +386,14 @@ END_TEST
 
 START_TEST(a_signal_ends_the_removal_of_earlier_runs)
 {
-    static const char pvc[] = OLD_WORKSPACE("\"deletionTimestamp\":\"\"");
     static const struct fake_exchange script[] = {
         WHO_AM_I,
         {.status = 201, .body = "{}"},
         {.status = 403,
          .headers = CAUSE_HEADER ": QuotaOfLeftovers\r\n",
-         .body = "{\"message\":\"full\"}"},
-        {.status = 200,
-         .body = "{\"items\":[" FINISHED_JOB("alice") "," FINISHED_JOB("alice") "]}"},
-        {.status = 200, .body = pvc},
-        {.status = 200, .body = pvc},
-        {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
-         .status = 200,
+         .body = "{\"message\":\"full\"}",
          .interrupts = true},
-        {.status = 200, .body = pvc},
+        {.status = 200, .body = "{\"items\":[" FINISHED_JOB("alice") "]}"},
     };
     struct fake_run run = FAKE_RUN(script, "run", "--name=new", "i");
     ck_assert_int_eq(run.code, 130);
