@@ -724,13 +724,24 @@ START_TEST(new_seeds_and_duplicate_identities_are_handled)
 }
 END_TEST
 
+static size_t member_changes_count;
+
+static void count_member_changes(const struct effects *effects)
+{
+    for (size_t i = 0; i < effects->count; i++)
+        member_changes_count += effects->items[i].kind == EFFECT_NOTIFY &&
+                                effects->items[i].table == EFFECT_TABLE_MEMBER;
+}
+
 START_TEST(an_address_change_is_announced)
 {
     const struct address new = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 77},
                                 .port = 7600};
     struct core_member member;
     start(3);
+    c.step_ended = count_member_changes;
     cluster_step(&c, 0, &(struct event){.kind = EVENT_MOVED, .address = new});
+    ck_assert_uint_eq(member_changes_count, 1); /* For the watches on the node itself. */
     cluster_run(&c, 1000);
     for (size_t i = 0; i < 3; i++) {
         ck_assert(core_member(c.peers[i].core, c.peers[0].node, &member));
