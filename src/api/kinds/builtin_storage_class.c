@@ -1,8 +1,8 @@
 /* The built-in StorageClass (docs/adr/0193). */
-#include "shoal/storage_classes.h"
 #include "model/object/annotation.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
+#include "shoal/storage_classes.h"
 #include "src/api/kinds/implicit.h"
 
 /* Some clients fail if they find two default classes. */

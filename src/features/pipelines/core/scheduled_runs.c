@@ -1,10 +1,10 @@
 /* The controller for scheduled Pipelines, which creates one PipelineRun for each scheduled time. */
-#include "src/features/pipelines/model/pipeline.h"
 #include "base/text.h"
 #include "src/core/controllers/jobs/cron_scheduling.h"
 #include "src/core/controllers/state/progress_records.h"
 #include "src/core/step/hooks.h"
 #include "src/features/pipelines/core/pipelines.h"
+#include "src/features/pipelines/model/pipeline.h"
 
 #define ANNOTATION_TIME "shoal.dev/scheduled-timestamp"
 
