@@ -46,7 +46,7 @@
 #include "src/agent/network/node_address.h"
 #include "src/agent/network/pod_network.h"
 #include "src/agent/network/policies.h"
-#include "src/agent/network/port_watch.h"
+#include "src/agent/network/port_watch_polling.h"
 #include "src/agent/network/services.h"
 #include "src/agent/network/webhook_tls.h"
 #include "src/agent/node_capacity.h"

@@ -17,7 +17,7 @@
 #include "src/agent/listeners/api_port_and_certificate.h"
 #include "src/agent/metrics.h"
 #include "src/agent/network/net_check.h"
-#include "src/agent/network/port_watch.h"
+#include "src/agent/network/port_watch_polling.h"
 #include "src/agent/network/webhook_tls.h"
 #include "src/agent/pods/pod_exec.h"
 #include "src/agent/pods/pod_logs.h"

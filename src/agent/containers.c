@@ -15,7 +15,7 @@
 #include "shoal/shutdown.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/labels.h"
-#include "src/agent/csi_node.h"
+#include "src/agent/csi_node_and_unmounts.h"
 #include "src/agent/device_scan.h"
 #include "src/agent/hooks.h"
 #include "src/agent/images/images.h"

@@ -1,6 +1,6 @@
 /* Publishes this node's CSI drivers, and tells the core which of their volumes are mounted. The
  * controllers read the CSINode to place pods only where their driver runs. */
-#include "src/agent/csi_node.h"
+#include "src/agent/csi_node_and_unmounts.h"
 
 #include <string.h>
 

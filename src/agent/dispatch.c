@@ -19,7 +19,7 @@
 #include "src/agent/network/floating.h"
 #include "src/agent/network/metadata_access.h"
 #include "src/agent/network/network_watch.h"
-#include "src/agent/network/port_watch.h"
+#include "src/agent/network/port_watch_polling.h"
 #include "src/agent/network/services.h"
 #include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/csi_volumes.h"

@@ -19,7 +19,6 @@
 #include "network/dns_port.h"
 #include "network/podnet.h"
 #include "network/ports.h"
-#include "runtime/ingress_ports.h"
 #include "runtime/runtime.h"
 #include "service/gateway.h"
 #include "service/ingress.h"

@@ -20,7 +20,7 @@
 #include "service/floating.h"
 #include "service/port_requests.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/network/port_watch.h"
+#include "src/agent/network/port_watch_polling.h"
 #include "src/agent/network/scale_to_zero_activity.h"
 #include "src/agent/node_capacity.h"
 #include "src/agent/state/problems.h"

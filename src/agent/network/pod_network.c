@@ -15,7 +15,7 @@
 #include "src/agent/network/network_watch.h"
 #include "src/agent/network/peer_paths.h"
 #include "src/agent/network/policies.h"
-#include "src/agent/network/port_watch.h"
+#include "src/agent/network/port_watch_polling.h"
 #include "src/agent/network/self_test.h"
 #include "src/agent/network/services.h"
 #include "transport/net.h"

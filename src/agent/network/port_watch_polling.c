@@ -1,6 +1,6 @@
 /* Polls which processes and pods use this node's ports, so that a tenant cannot take a port while
  * its owner restarts. */
-#include "src/agent/network/port_watch.h"
+#include "src/agent/network/port_watch_polling.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -24,7 +24,7 @@
 #include "src/agent/images/pulls.h"
 #include "src/agent/images/sources/copies.h"
 #include "src/agent/images/tenant_tags.h"
-#include "src/agent/network/port_watch.h"
+#include "src/agent/network/port_watch_polling.h"
 #include "src/agent/pods/compose_settings.h"
 #include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/csi_volumes.h"

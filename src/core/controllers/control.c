@@ -10,7 +10,7 @@
 #include "model/pod/identity.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/gpus/model_turns.h"
-#include "src/core/controllers/leases/lease_stops.h"
+#include "src/core/controllers/leases/lease_stops_counter.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/reconcile/reconcile.h"

@@ -13,7 +13,7 @@
 #include "network/path_finder.h"
 #include "network/podnet.h"
 #include "src/node/network/ip_pool.h"
-#include "src/node/network/ports/port_table.h"
+#include "src/node/network/ports/port_table_ownership_expiry.h"
 
 #define PODNET_ROUTE_TABLE 254 /* The kernel's main routing table. */
 /* The rtm_protocol that marks our routes. It is not assigned in rt_protos. */

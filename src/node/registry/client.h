@@ -2,7 +2,7 @@
 #ifndef SHOAL_REGISTRY_CLIENT_H
 #define SHOAL_REGISTRY_CLIENT_H
 
-#include "src/node/registry/config.h"
+#include "src/node/registry/config_mirrors_credential_order.h"
 #include "worker/worker.h"
 
 /* An address appears once per matching credential. */

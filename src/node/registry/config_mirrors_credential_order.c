@@ -1,4 +1,4 @@
-#include "src/node/registry/config.h"
+#include "src/node/registry/config_mirrors_credential_order.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef SHOAL_REGISTRY_CREDENTIAL_HELPERS_H
 #define SHOAL_REGISTRY_CREDENTIAL_HELPERS_H
 
-#include "src/node/registry/config.h"
+#include "src/node/registry/config_mirrors_credential_order.h"
 
 /* Adds the login that the node's helper has for `authority`, if any. `is_listed` means that
  * registries.yaml has that address. */

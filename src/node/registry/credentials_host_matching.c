@@ -1,4 +1,4 @@
-#include "src/node/registry/credentials.h"
+#include "src/node/registry/credentials_host_matching.h"
 
 #include <fnmatch.h>
 #include <openssl/evp.h>

@@ -6,7 +6,7 @@
 #include <pthread.h>
 
 #include "http/client.h"
-#include "src/node/registry/config.h"
+#include "src/node/registry/config_mirrors_credential_order.h"
 
 struct endpoint {
     struct http_url url; /* Its path is the API prefix, such as "/v2". */

@@ -8,7 +8,6 @@
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/local_pods.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 

@@ -12,7 +12,6 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/slot_history.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 #define SWEEP_MS 30000

@@ -12,7 +12,6 @@
 #include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* A record is named UID.TEMPLATE.SLOT.ID, and a failure UID.refused.NODE, where UID is that of the

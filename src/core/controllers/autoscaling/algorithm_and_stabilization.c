@@ -1,4 +1,4 @@
-#include "src/core/controllers/autoscaling/algorithm.h"
+#include "src/core/controllers/autoscaling/algorithm_and_stabilization.h"
 
 #include "base/assert.h"
 

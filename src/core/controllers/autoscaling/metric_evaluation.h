@@ -1,4 +1,4 @@
-/* Evaluates an autoscaler's metrics, both as a load for the scaling algorithm (algorithm.h) and for
+/* Evaluates an autoscaler's metrics, both as a load for the scaling algorithm and for
  * display. */
 #ifndef SHOAL_CONTROLLERS_AUTOSCALING_METRIC_EVALUATION_H
 #define SHOAL_CONTROLLERS_AUTOSCALING_METRIC_EVALUATION_H
@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "model/decode/workload.h"
-#include "src/core/controllers/autoscaling/algorithm.h"
+#include "src/core/controllers/autoscaling/algorithm_and_stabilization.h"
 #include "src/core/controllers/autoscaling/scale_target.h"
 #include "src/core/controllers/reconcile/object_controller.h"
 

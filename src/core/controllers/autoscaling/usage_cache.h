@@ -7,7 +7,7 @@
 #include <jansson.h>
 
 #include "base/tree.h"
-#include "src/core/controllers/autoscaling/algorithm.h"
+#include "src/core/controllers/autoscaling/algorithm_and_stabilization.h"
 #include "wire/wire.h"
 
 /* Limits the usages, the request rates and the metric values separately. Further ones are dropped.

@@ -16,7 +16,6 @@
 #include "src/core/controllers/autoscaling/scale_target.h"
 #include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/state/local_pods.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 

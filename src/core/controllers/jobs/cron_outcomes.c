@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "model/object/failure_record.h"
 #include "model/object/owner.h"
-#include "src/core/controllers/jobs/job.h"
+#include "src/core/controllers/jobs/job_parallelism_and_backoff.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/features/alerts/model/receiver.h"
 #include "store/count.h"

@@ -5,7 +5,7 @@
 #include "src/core/controllers/gpus/download_first.h"
 #include "src/core/controllers/jobs/gang.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
-#include "src/core/controllers/jobs/job.h"
+#include "src/core/controllers/jobs/job_parallelism_and_backoff.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/state/local_pods.h"

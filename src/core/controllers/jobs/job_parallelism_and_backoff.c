@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/core/controllers/jobs/gang.h"
-#include "src/core/controllers/jobs/job.h"
+#include "src/core/controllers/jobs/job_parallelism_and_backoff.h"
 #include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/state/index_ranges.h"
 #include "src/core/controllers/state/workloads.h"

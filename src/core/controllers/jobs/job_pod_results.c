@@ -12,7 +12,7 @@
 #include "controllers/finished.h"
 #include "model/encoding/json_slice.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
-#include "src/core/controllers/jobs/job.h"
+#include "src/core/controllers/jobs/job_parallelism_and_backoff.h"
 #include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/state/index_ranges.h"

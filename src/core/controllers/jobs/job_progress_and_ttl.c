@@ -7,7 +7,7 @@
 #include "model/object/status_register.h"
 #include "src/core/controllers/jobs/cron_outcomes.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
-#include "src/core/controllers/jobs/job.h"
+#include "src/core/controllers/jobs/job_parallelism_and_backoff.h"
 #include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/workloads.h"

@@ -4,7 +4,6 @@
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 const struct kube_permit *verdict_read(const struct store *store,

@@ -2,7 +2,7 @@
  * new one, whose containers have never restarted, so users would see no trace of the interruption.
  * The new assignment therefore carries the count, and the API adds it to the containers'
  * restarts. */
-#include "src/core/controllers/leases/lease_stops.h"
+#include "src/core/controllers/leases/lease_stops_counter.h"
 
 #include <stdio.h>
 

@@ -56,7 +56,7 @@
 #include "base/minmax.h"
 #include "base/status/cause.h"
 #include "src/core/controllers/leases/lease_requests.h"
-#include "src/core/controllers/leases/lease_stops.h"
+#include "src/core/controllers/leases/lease_stops_counter.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"

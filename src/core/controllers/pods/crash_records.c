@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "model/object/failure_record.h"
 #include "src/core/controllers/reconcile/object_writer.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* A container that exits sooner than this has failed to start, for example because its database is

@@ -5,7 +5,6 @@
 #include "model/object/status_register.h"
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/state/local_pods.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* Returns the version of the workload that the pod runs; empty if it is not stored. */

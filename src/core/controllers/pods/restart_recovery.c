@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "controllers/lease_stops.h"
 #include "model/pod/identity.h"
-#include "src/core/controllers/leases/lease_stops.h"
+#include "src/core/controllers/leases/lease_stops_counter.h"
 #include "src/core/controllers/pods/crash_records.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/phase.h"

@@ -1,7 +1,7 @@
 /* Handles the runtime's reports about local pods, and requests to stop them. */
 #include "controllers/control.h"
 #include "src/core/controllers/jobs/retries_and_policies.h"
-#include "src/core/controllers/leases/lease_stops.h"
+#include "src/core/controllers/leases/lease_stops_counter.h"
 #include "src/core/controllers/pods/crash_records.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/mirror_objects.h"
@@ -9,7 +9,6 @@
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/local_pods.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 static bool has_images(const struct wire_assignment *assignment)

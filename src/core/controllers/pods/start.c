@@ -8,7 +8,7 @@
 #include "model/pod/identity.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/gpus/model_turns.h"
-#include "src/core/controllers/leases/lease_stops.h"
+#include "src/core/controllers/leases/lease_stops_counter.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/phase.h"
 #include "src/core/controllers/pods/pods.h"

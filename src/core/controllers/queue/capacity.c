@@ -14,7 +14,6 @@
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/state/tenants.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/replication/tracked_volumes.h"
 

@@ -16,7 +16,7 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/state/local_pods.h"
-#include "src/core/controllers/state/workload_object.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* The cost of visiting one pod; see RUN_BYTES_MAX. */
 #define POD_BYTES 64

@@ -10,7 +10,7 @@
 #include "src/core/controllers/quotas/quota_meter.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/workload_object.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* A check that has failed is repeated after RETRY_MS, plus 1 ms for every RETRY_BYTES_PER_MS of the
  * work budget that it used. That limits the CPU time that waiting takes in a large namespace. */

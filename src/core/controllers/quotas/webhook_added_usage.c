@@ -8,7 +8,6 @@
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workloads/workload.h"
 

@@ -15,7 +15,6 @@
 #include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/owner_index.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* The work budget for writing one Pod, besides its size; see RUN_BYTES_MAX. */

@@ -14,7 +14,6 @@
 #include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/rollouts/rolling_update.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "store/count.h"

@@ -12,7 +12,6 @@
 #include "src/core/controllers/rollouts/plan_slots.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/owner_index.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* The work budget that ranking one slot uses; see RUN_BYTES_MAX. */

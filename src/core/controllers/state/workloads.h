@@ -2,6 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_WORKLOADS_H
 #define SHOAL_CONTROLLERS_STATE_WORKLOADS_H
 
+#include "base/array.h"
 #include "base/text.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/failover/silence.h"
@@ -10,6 +11,7 @@
 #include "src/core/controllers/rollouts/plan.h"
 #include "src/core/controllers/templates/profiles.h"
 #include "src/core/controllers/workloads/adopted.h"
+#include "store/objects.h"
 
 /* Delay that batches a workload's assignment changes. Reconciling after each change would be
  * quadratic. */
@@ -333,5 +335,17 @@ void workload_insert(struct control *control, struct control_workload *workload,
 void workload_remove(struct control *control, struct control_workload *workload);
 bool workload_has_pods(const struct control_workload *workload);
 struct wire_slot workload_slot(const struct control_workload *workload, uint32_t ordinal);
+
+/* Returns the workload's current version, or NULL if it is unknown, deleted or quarantined.
+ *
+ * The store merges whatever peers send, so two keys can have the same UID. A lookup by UID alone
+ * could then return an object of another kind or namespace, which the workload's controller would
+ * take for its own. The key and the UID must therefore both match. */
+static inline const struct store_object *workload_object(const struct store *store,
+                                                         const struct control_workload *workload)
+{
+    const struct store_object *object = store_object(store, workload->key);
+    return object != NULL && ARRAY_EQUAL(object->uid, workload->uid) ? object : NULL;
+}
 
 #endif

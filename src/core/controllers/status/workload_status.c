@@ -9,7 +9,6 @@
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/rollouts/revision_status.h"
 #include "src/core/controllers/state/assignment_order.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_counts.h"
 #include "src/core/controllers/status/pending_reason.h"

@@ -6,7 +6,6 @@
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "store/count.h"

@@ -10,7 +10,6 @@
 #include "src/core/controllers/admission/records.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/slot_history.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* How much longer each successive node waits before it writes a missing record. */

@@ -3,7 +3,6 @@
  * never an existing assignment (docs/adr/0009). */
 #include "model/object/scale_decision.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"

@@ -11,7 +11,6 @@
 #include "model/object/finalizers.h"
 #include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
 

@@ -6,7 +6,6 @@
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/progress_records.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"

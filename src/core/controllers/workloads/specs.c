@@ -14,7 +14,6 @@
 #include "src/core/controllers/jobs/cron_scheduling.h"
 #include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/rollouts/plan_slots.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"

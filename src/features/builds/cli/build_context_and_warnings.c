@@ -1,4 +1,4 @@
-#include "src/features/builds/cli/build_context.h"
+#include "src/features/builds/cli/build_context_and_warnings.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -8,7 +8,7 @@
 #include "src/cli/hooks.h"
 #include "src/cli/images/images.h"
 #include "src/cli/pods/session.h"
-#include "src/features/builds/cli/build_context.h"
+#include "src/features/builds/cli/build_context_and_warnings.h"
 #include "src/features/builds/cli/build_pod.h"
 
 static int append_session_path(const struct own_pod *pod, const struct build_request *request,

@@ -1,4 +1,4 @@
-#include "src/node/network/ports/port_table.h"
+#include "src/node/network/ports/port_table_ownership_expiry.h"
 
 #include <netinet/in.h>
 #include <stdio.h>

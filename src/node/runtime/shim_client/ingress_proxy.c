@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "os/file.h"
-#include "runtime/ingress_ports.h"
+#include "runtime/runtime.h"
 #include "src/node/runtime/codecs.h"
 #include "src/node/runtime/common/unix_socket.h"
 #include "src/node/runtime/runtime_internal.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "src/core/controllers/autoscaling/algorithm.h"
+#include "src/core/controllers/autoscaling/algorithm_and_stabilization.h"
 
 #define MINUTE_MS 60000
 

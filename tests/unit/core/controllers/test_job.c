@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "src/core/controllers/jobs/job.h"
+#include "src/core/controllers/jobs/job_parallelism_and_backoff.h"
 #include "src/core/controllers/jobs/retries_and_policies.h"
 
 #define SLOTS 4

@@ -3,7 +3,7 @@
 #include <netinet/in.h>
 
 #include "base/memory.h"
-#include "src/node/network/ports/port_table.h"
+#include "src/node/network/ports/port_table_ownership_expiry.h"
 
 #define OWNER(its_kind, name, confined)                                                            \
     (&(struct port_owner){.kind = (its_kind),                                                      \

@@ -20,7 +20,7 @@
 #include "network/podnet.h"
 #include "os/file.h"
 #include "runtime/dial.h"
-#include "runtime/ingress_ports.h"
+#include "runtime/runtime.h"
 #include "runtime/traffic.h"
 #include "src/node/runtime/common/fs.h"
 #include "src/node/runtime/pod/pod_store.h"

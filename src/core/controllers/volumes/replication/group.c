@@ -10,7 +10,6 @@
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
 #include "placement/eligibility.h"
-#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/colocation.h"

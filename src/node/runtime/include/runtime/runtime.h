@@ -172,6 +172,9 @@ struct runtime_ingress_proxy {
  * the old one drains. */
 void runtime_serve_ingress_proxy(struct runtime *runtime,
                                  const struct runtime_ingress_proxy *ingress_proxy);
+/* Returns true if a port could not be opened, as of the last call of `on_ingress_proxy`. `index` is
+ * 0 for HTTP and 1 for HTTPS. Always returns false if the shim is of 0.4.0. */
+bool runtime_has_ingress_port_failed(const struct runtime *runtime, size_t index);
 /* Starts the shim and the ingress proxy without waiting for the first pod (docs/adr/0024).
  * Idempotent. */
 void runtime_start_ingress_proxy(struct runtime *runtime);

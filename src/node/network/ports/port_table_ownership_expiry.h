@@ -1,6 +1,6 @@
 /* The owners of this node's ports (docs/adr/0273). No I/O. */
-#ifndef SHOAL_NETWORK_PORT_TABLE_H
-#define SHOAL_NETWORK_PORT_TABLE_H
+#ifndef SHOAL_NETWORK_PORT_TABLE_OWNERSHIP_EXPIRY_H
+#define SHOAL_NETWORK_PORT_TABLE_OWNERSHIP_EXPIRY_H
 
 #include "network/ports.h"
 

@@ -9,8 +9,8 @@
  *       tls: {ca_file: /etc/shoal/ca.pem}  # cert_file, key_file, insecure_skip_verify
  *
  * and credentials in Docker's config.json format, from a file and from a pod's pull Secrets. */
-#ifndef SHOAL_REGISTRY_CONFIG_H
-#define SHOAL_REGISTRY_CONFIG_H
+#ifndef SHOAL_REGISTRY_CONFIG_MIRRORS_CREDENTIAL_ORDER_H
+#define SHOAL_REGISTRY_CONFIG_MIRRORS_CREDENTIAL_ORDER_H
 
 #include <stddef.h>
 
@@ -18,7 +18,7 @@
 #include "http/tls.h"
 #include "http1/url.h"
 #include "registry/registry.h"
-#include "src/node/registry/credentials.h"
+#include "src/node/registry/credentials_host_matching.h"
 
 #define CONFIG_ENDPOINTS_MAX 8
 

@@ -2,8 +2,8 @@
  * (https://kubernetes.io/docs/tasks/run-application/horizontal-pod-autoscale/). Each metric yields
  * a proposed replica count, and the largest wins. The stabilization windows and rate limits of
  * `behavior` then prevent flapping. Pure integer arithmetic. */
-#ifndef SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_H
-#define SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_H
+#ifndef SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_AND_STABILIZATION_H
+#define SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_AND_STABILIZATION_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* What the Job controller shares with jobs/job_progress_and_ttl.c and jobs/job_pod_results.c. */
-#ifndef SHOAL_CONTROLLERS_JOBS_JOB_H
-#define SHOAL_CONTROLLERS_JOBS_JOB_H
+#ifndef SHOAL_CONTROLLERS_JOBS_JOB_PARALLELISM_AND_BACKOFF_H
+#define SHOAL_CONTROLLERS_JOBS_JOB_PARALLELISM_AND_BACKOFF_H
 
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/workloads/controller.h"

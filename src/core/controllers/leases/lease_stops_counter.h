@@ -1,6 +1,6 @@
 /* Makes it visible that a pod was stopped for its lease (docs/adr/0189). */
-#ifndef SHOAL_CONTROLLERS_LEASES_LEASE_STOPS_H
-#define SHOAL_CONTROLLERS_LEASES_LEASE_STOPS_H
+#ifndef SHOAL_CONTROLLERS_LEASES_LEASE_STOPS_COUNTER_H
+#define SHOAL_CONTROLLERS_LEASES_LEASE_STOPS_COUNTER_H
 
 #include "src/core/controllers/control_internal.h"
 

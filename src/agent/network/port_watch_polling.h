@@ -1,6 +1,6 @@
 /* Reviews the owners of this node's ports periodically, and saves them for the next agent. */
-#ifndef SHOAL_AGENT_NETWORK_PORT_WATCH_H
-#define SHOAL_AGENT_NETWORK_PORT_WATCH_H
+#ifndef SHOAL_AGENT_NETWORK_PORT_WATCH_POLLING_H
+#define SHOAL_AGENT_NETWORK_PORT_WATCH_POLLING_H
 
 #include "api/host/node.h"
 

@@ -1,7 +1,7 @@
 /* Connects `node/csi` to the cluster: publishes this node's drivers in its CSINode and its labels,
  * and tells the core which volumes are mounted. */
-#ifndef SHOAL_AGENT_CSI_NODE_H
-#define SHOAL_AGENT_CSI_NODE_H
+#ifndef SHOAL_AGENT_CSI_NODE_AND_UNMOUNTS_H
+#define SHOAL_AGENT_CSI_NODE_AND_UNMOUNTS_H
 
 struct agent;
 

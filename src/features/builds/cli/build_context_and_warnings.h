@@ -1,6 +1,6 @@
 /* Sends a build's request and context to the builder (model/pod/build_pod.h). */
-#ifndef SHOAL_BUILDS_CLI_BUILD_CONTEXT_H
-#define SHOAL_BUILDS_CLI_BUILD_CONTEXT_H
+#ifndef SHOAL_BUILDS_CLI_BUILD_CONTEXT_AND_WARNINGS_H
+#define SHOAL_BUILDS_CLI_BUILD_CONTEXT_AND_WARNINGS_H
 
 #include "base/arena.h"
 #include "dockerfile/ignore.h"

@@ -1,6 +1,6 @@
 /* Selects registry credentials from Docker's config.json and from registries.yaml. */
-#ifndef SHOAL_REGISTRY_CREDENTIALS_H
-#define SHOAL_REGISTRY_CREDENTIALS_H
+#ifndef SHOAL_REGISTRY_CREDENTIALS_HOST_MATCHING_H
+#define SHOAL_REGISTRY_CREDENTIALS_HOST_MATCHING_H
 
 #include <jansson.h>
 #include <stddef.h>
