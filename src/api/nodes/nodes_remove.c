@@ -22,10 +22,14 @@
 #include "src/api/write/delete.h"
 #include "src/api/write/write.h"
 
+/* What a name or an ID can stand for. A later value takes precedence. */
+enum match { MATCH_NONE, MATCH_RUNNING, MATCH_EARLIER_IDENTITY, MATCH_DOWN };
+
 struct removal_target {
     const char *text; /* A name or an ID. */
-    int rank;         /* 0 until a member matches. */
+    enum match match;
     struct core_member member;
+    uint64_t earlier_node; /* An identity that matches but is no Node any more, or 0. */
     char former_name[MODEL_NAME_CHARS_MAX + 1];
 };
 
@@ -46,9 +50,13 @@ static void consider_target(struct removal_target *target, const struct core_mem
         (!bytes_equal_string(member->record->name, target->text) &&
          !string_equal(id, target->text)))
         return;
-    const int rank = is_running(member) ? 1 : is_listed ? 3 : 2;
-    if (rank > target->rank) {
-        target->rank = rank;
+    const enum match match = is_running(member) ? MATCH_RUNNING
+                             : is_listed        ? MATCH_DOWN
+                                                : MATCH_EARLIER_IDENTITY;
+    if (match == MATCH_EARLIER_IDENTITY)
+        target->earlier_node = member->node;
+    if (match > target->match) {
+        target->match = match;
         target->member = *member;
     }
 }
@@ -61,11 +69,14 @@ static void consider_former(struct api *api, struct removal_target *target, uint
     char id[17];
     struct core_member member;
     TEXT_FORMAT(id, "%016" PRIx64, node);
-    if (node == 0 || target->rank > 1 ||
+    if (node == 0 || (target->match > MATCH_RUNNING && node == target->member.node) ||
         (!string_equal(id, target->text) && !string_equal(name, target->text)) ||
         (core_member(api->host.core, node, &member) && is_running(&member) && !member.banned))
         return;
-    target->rank = 2;
+    target->earlier_node = node;
+    if (target->match > MATCH_RUNNING)
+        return;
+    target->match = MATCH_EARLIER_IDENTITY;
     target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
     TEXT_COPY(target->former_name, name);
 }
@@ -85,7 +96,7 @@ static json_t *find_removal_target(struct api *api, struct removal_target *targe
                           model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
         if (binding_find(api, pvc, &binding) && !binding.anywhere)
             consider_former(api, target, binding.node, binding.node_name);
-    if (target->rank == 0)
+    if (target->match == MATCH_NONE)
         return NULL;
     TEXT_FORMAT(id, "%016" PRIx64, target->member.node);
     return target->member.record != NULL
@@ -167,6 +178,20 @@ static void remove_member(struct api_request *request, const struct core_member 
         submit_removal(request, node, member->node, core_request, causes);
 }
 
+/* After a reinstallation, the name stands for the earlier identity while the new one runs. If the
+ * new one is silent too, it may only be partitioned. A confirmation that was meant for the earlier
+ * one would then give its volumes a second writer. Sends an error response in that case. */
+static bool is_unambiguous(struct api_request *request, const struct removal_target *target)
+{
+    if (target->match != MATCH_DOWN || target->earlier_node == 0)
+        return true;
+    respond_failure(request, 409, "Conflict", NULL,
+                    "two nodes named %s are down: specify the earlier one by its ID %016" PRIx64
+                    ", or the current one by %016" PRIx64,
+                    target->text, target->earlier_node, target->member.node);
+    return false;
+}
+
 bool nodes_remove(struct write *write)
 {
     struct api_request *request = write->request;
@@ -175,7 +200,7 @@ bool nodes_remove(struct write *write)
     json_t *node = find_removal_target(write->api, &target);
     if (node == NULL)
         respond_not_found(request, write->path.kind, write->path.name);
-    else if (write_keep(&write->current, node) &&
+    else if (write_keep(&write->current, node) && is_unambiguous(request, &target) &&
              read_removal_options(request, write->current, &core_request) &&
              admit_objects(write, ADMISSION_MUTATE | ADMISSION_VALIDATE, &write->document,
                            write->current))

@@ -203,20 +203,25 @@ static void rebind(uint64_t node, uint64_t moving_to)
 
 #define REMOVE_N2 "/api/v1/nodes/n2"
 
-/* Announces the node n2, which then never responds. */
-static void announce_n2(void)
+/* Announces an identity of the node n2, which then never responds. */
+static void announce_n2_as(uint64_t node, uint64_t generation)
 {
     struct buf payload = BUF_INIT;
     struct wire_member member;
     wire_member_init(&member);
-    member.node = 0x22;
-    member.generation = 1;
+    member.node = node;
+    member.generation = generation;
     member.schema = CORE_SCHEMA;
     member.name = (struct bytes){(const uint8_t *)"n2", 2};
     member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
     wire_put_member(&payload, &member);
     rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
+}
+
+static void announce_n2(void)
+{
+    announce_n2_as(0x22, 1);
 }
 
 static void lose_n2(void)
@@ -242,6 +247,29 @@ START_TEST(a_node_with_the_only_copy_is_removed_only_on_request)
     /* Its failover may have failed. */
     again("DELETE", "/api/v1/nodes/0000000000000022?keepVolumes=true", NULL, 200);
     ck_assert_ptr_nonnull(strstr(response.text, "persistentvolumeclaims/default/data"));
+}
+END_TEST
+
+/* In round 1, the earlier identity has been removed, but a volume still waits for it. */
+START_TEST(a_name_does_not_choose_between_two_silent_identities)
+{
+    bind_claim();
+    lose_n2();
+    rebind(0x22, 0);
+    TEXT_COPY(known.node_name, "n2");
+    known.revision++;
+    write_known();
+    store_known();
+    if (_i == 1)
+        again("DELETE", REMOVE_N2 "?keepVolumes=true", NULL, 200);
+    announce_n2_as(0x23, 2);
+    again("DELETE", REMOVE_N2 "?keepVolumes=true&dryRun=All", NULL, 200);
+    ck_assert_str_eq(at(&response, "details.uid"), "0000000000000022");
+    rig_skip(&rig, 60000);
+    again("DELETE", REMOVE_N2 "?keepVolumes=true&nodeIsOff=true", NULL, 409);
+    ck_assert_ptr_nonnull(strstr(response.text, "0000000000000022"));
+    ck_assert(core_get(rig.core, CORE_REMOVAL_PREFIX "0000000000000023") == NULL);
+    again("DELETE", "/api/v1/nodes/0000000000000023", NULL, 200);
 }
 END_TEST
 
@@ -917,6 +945,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_request_for_the_last_copy_names_its_revision, 0, 2);
     tcase_add_test(tcase, a_bound_claim_can_be_labeled_and_enlarged);
     tcase_add_test(tcase, a_node_with_the_only_copy_is_removed_only_on_request);
+    tcase_add_loop_test(tcase, a_name_does_not_choose_between_two_silent_identities, 0, 2);
     tcase_add_test(tcase, a_retained_volume_also_blocks_a_removal);
     tcase_add_loop_test(tcase, a_removal_names_the_volumes_that_it_releases, 0, 2);
     tcase_add_test(tcase, storage_is_not_confined_to_one_node_while_pods_share_it);
