@@ -44,6 +44,42 @@ case_the_server_outlives_its_temporary_nodes() {
     discard_cluster
 }
 
+_write_note() { machine_exec "$1" shoal exec deployment/diary -- sh -c "echo $1 >/data/note; sync" </dev/null; }
+
+# Prints the note in the PVC's volume and in the orphaned one, in sorted order.
+_both_notes() {
+    {
+        machine_exec m2 shoal exec deployment/diary -- cat /data/note </dev/null
+        machine_exec m2 shoal volume export "$1" | tar -xO data/note
+    } | sort | xargs
+}
+
+# The only permanent node cannot tell a takeover from the absence of its temporary nodes (docs/adr/0327).
+case_a_server_that_missed_a_takeover_keeps_its_writes() {
+    local volume
+    _diary_replicated_from_m1_to_m2 2
+    volume=$(diary_volume)
+    machine_signal m2 agent TERM
+    machine_agent_start m2 --temporary
+    cluster_await_agent m2
+    expect_soon_match 60 "the setting" 'TEMPORARY.*m1 .* no.*m2 .* yes' _absent_status
+    machine_power_off m1
+    expect_soon_match 30 "the advice" 'shoal node remove m1' machine_exec m2 shoal status
+    expect_soon 30 "m1 is dead" eval '[[ $(members_not_dead m2) == 1 ]]'
+    expect_match "the warning" "You must keep m1 off" "$(machine_exec m2 shoal node remove m1 --node-is-off)"
+    expect_soon 60 "the write on the new voter" _write_note m2
+
+    machine_power_on m1
+    machines_part m1
+    cluster_agent_start m1
+    expect_soon 90 "the write on the old voter" _write_note m1
+    machines_join m1
+    expect_soon_match 90 "the note" 'node m[12]: 1 orphaned volume keeps' machine_exec m2 shoal status
+    expect_soon_equal 60 "the writes of both sides" "m1 m2" _both_notes "$volume"
+    expect_soon_equal 30 "the pods" 1 pods m2 '[.items[] | select(ready)] | length'
+    discard_cluster
+}
+
 _not_checked() {
     machine_exec m1 curl -s --unix-socket /run/shoal/shoal.sock 'http://shoal/shoal/v1/heard?node=m3' | jq -c .notChecked
 }

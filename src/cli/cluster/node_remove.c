@@ -128,10 +128,13 @@ static int explain_takeover(struct removal *removal, struct error *error)
                              buf_text(&names));
     if (names.size_bytes == 0)
         return 0;
-    fputs("There is no majority of the voters, so this node takes over the vote.\n"
-          "  Writes that have reached none of the remaining nodes are lost.\n",
-          removal->cli->io.out);
-    fputs("  Old voters must not start where they cannot reach this node.\n", removal->cli->io.out);
+    fprintf(removal->cli->io.out,
+            "There is no majority of the voters, so this node takes over the vote.\n"
+            "  Writes that have reached none of the remaining nodes are lost.\n"
+            "  You must keep %s off until reinstalled, or able to reach this node.\n"
+            "  Old voters that start without hearing of the takeover can be a second majority.\n"
+            "  StatefulSets and volumes then run twice, and only one side's writes stay in use.\n",
+            buf_text(&names));
     removal->needs_off = true;
     return 0;
 }

@@ -428,6 +428,14 @@ START_TEST(yes_does_not_confirm_that_a_node_is_off)
 }
 END_TEST
 
+START_TEST(a_takeover_names_the_nodes_that_must_stay_off)
+{
+    static const struct fake_exchange script[] = {TAKEOVER("m2"), DRY_RUN("")};
+    expect_run(FAKE_RUN(script, "node", "remove", "m2"), 1, "You must keep m2 off",
+               "--node-is-off");
+}
+END_TEST
+
 START_TEST(a_removal_waits_for_a_lease_instead_of_asking_about_power)
 {
     static const struct fake_exchange script[] = {
@@ -696,6 +704,7 @@ int main(void)
     tcase_add_test(tcase, a_drain_reports_a_volume_that_can_get_no_replica);
     tcase_add_test(tcase, a_removal_that_loses_nothing_asks_nothing);
     tcase_add_test(tcase, yes_does_not_confirm_that_a_node_is_off);
+    tcase_add_test(tcase, a_takeover_names_the_nodes_that_must_stay_off);
     tcase_add_test(tcase, a_removal_waits_for_a_lease_instead_of_asking_about_power);
     tcase_add_test(tcase, one_answer_takes_over_removes_and_fails_over);
     tcase_add_test(tcase, a_takeover_needs_every_name_even_if_it_is_no_node);
