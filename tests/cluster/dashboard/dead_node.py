@@ -52,12 +52,24 @@ def open_dead_node(browser):
     await_text(browser, "Remove")
 
 
+def spares_a_node_that_is_heard(browser):
+    """The page is told that m1 still receives packets from m3. tests/cluster/32-absences.sh tests when the agent reports that."""
+    browser.execute_script("""window.realFetch = fetch;
+        window.fetch = (path, options) => (String(path).startsWith('/shoal/v1/heard?node=m3')
+            ? Promise.resolve(Response.json({ heardBy: ['m1'], notChecked: [] })) : realFetch(path, options));""")
+    click_and_answer(browser, "Fail over", True)
+    await_text(browser, "m1 still receives packets")
+    browser.execute_script("window.fetch = realFetch")
+    check(get(NAMESPACE, "pvc", "data")["status"]["shoal"]["node"] == "m3", "the volume has failed over from a node that is still heard")
+
+
 def repairs(browser):
     open_dead_node(browser)
     question = click_and_answer(browser, "Remove", False)
     check("Warning" in question and "data" in question, f"the removal asks {question!r}")
     check(get("", "node", "m3"), "a canceled removal has removed the node")
     click(browser, "data")
+    spares_a_node_that_is_heard(browser)
     question = click_and_answer(browser, "Fail over", True)
     check("may be lost" in question and question.endswith("Is m3 powered off?"), f"the failover asks {question!r}")
     await_serving(NAMESPACE, "database", accepts=lambda pod: pod["spec"]["nodeName"] != "m3")

@@ -4,7 +4,7 @@ import { linesOf, request, send, sleep } from '../api.js';
 import { claimNames } from '../model.js';
 import { resourcePath } from '../resources.js';
 
-const POLL_MS = 500;
+export const POLL_MS = 500;
 const TIMEOUT_MS = 300000; // The CLI's default.
 
 // Calls `step` until it returns nothing. Until then, it returns what it is waiting for.

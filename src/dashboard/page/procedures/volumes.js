@@ -1,14 +1,15 @@
 // Replaces the data of a PVC, as `shoal volume restore --replace` and `shoal volume failover` do.
 import { ask, create } from '../actions.js';
-import { ifNotFound, request } from '../api.js';
+import { ifNotFound, request, sleep } from '../api.js';
 import { counted, duration } from '../model.js';
 import { objectPath } from '../resources.js';
 import { DISKS_PATH } from '../usage.js';
-import { list, postForLines, usersOf, volumesPath, waitFor } from './steps.js';
+import { POLL_MS, list, postForLines, usersOf, volumesPath, waitFor } from './steps.js';
 
 export const BACKUPS_PATH = '/shoal/v1/backups';
 const RESTORE_OF = 'shoal.dev/restore-of'; // The label of a temporary PVC, with the UID of the PVC that is restored.
 const GOSSIP_TIMEOUT_MS = 10000;
+const SILENCE_TIMEOUT_MS = 10000;
 const COPY_TIMEOUT_MS = 6 * 3600000; // The pods keep running while a snapshot is copied, however large it is.
 
 const claimKey = ({ metadata: { namespace, name } }) => `persistentvolumeclaims/${namespace}/${name}`;
@@ -107,16 +108,32 @@ export async function restore(report, claim, { time, snapshot, backup }) {
   await awaitReplicas(report, claim, epoch);
 }
 
+// A node that can send but not receive is declared dead, although its pods keep writing. Its packets show that it is not off.
+// A node that has just lost power has recent packets too, so this waits as long as `shoal node remove` does.
+async function requireSilence(report, node) {
+  for (const until = Date.now() + SILENCE_TIMEOUT_MS; ; await sleep(POLL_MS)) {
+    const { heardBy, notChecked } = await request(`/shoal/v1/heard?${new URLSearchParams({ node })}`);
+    if (heardBy.length === 0 && notChecked.length === 0) return;
+    report(`Checking that ${node} is off`);
+    if (Date.now() < until) continue;
+    if (heardBy.length > 0) throw new Error(`Node ${node} is not off, because ${heardBy[0]} still receives packets from it. Nothing was changed. Power it off, and try again.`);
+    return ask([`it is unknown whether ${notChecked.join(', ')} still receives packets from ${node}`], 'Fail over anyway?');
+  }
+}
+
 export async function failOver(report, claim) {
   const plan = await request(volumesPath('failover', claim));
-  const unfenced = plan.claims.find(({ fenced }) => !fenced);
+  const unfenced = [...new Set(plan.claims.filter(({ fenced }) => !fenced).map(({ from }) => from))];
+  const nodeIsOff = unfenced.length > 0;
   ask([...plan.claims.map(({ name, instantMs, replaced }) => `the writes to ${name} of the last ${duration(plan.nowMs - instantMs)} may be lost${replaced ? ', and a restore or adoption in that time is undone' : ''}`),
+    plan.newer && `${plan.newer} has a newer replica, which will be overwritten`,
     plan.unfit && `the pod cannot run on ${plan.nodeName}: ${plan.unfit}`,
-    unfenced && 'a node that is only unreachable keeps writing, so that data would have two writers'].filter(Boolean),
-  // As in `shoal node remove`, only the answer to this question states that the node is off.
-  unfenced ? `The volume fails over to ${plan.nodeName}. Is ${unfenced.from} powered off?` : `Fail over to the replica on ${plan.nodeName}?`);
+    nodeIsOff && 'a node that is only unreachable keeps writing, so that data would have two writers'].filter(Boolean),
+  // As in `shoal node remove`, only the answer to this question states that the nodes are off.
+  nodeIsOff ? `The volume fails over to ${plan.nodeName}. ${unfenced.length > 1 ? 'Are' : 'Is'} ${unfenced.join(', ')} powered off?` : `Fail over to the replica on ${plan.nodeName}?`);
+  for (const node of unfenced) await requireSilence(report, node);
   await waitFor(report, async () => {
-    const { done, waitsFor } = await request(volumesPath('failover', claim, { nodeIsOff: Boolean(unfenced) }), { method: 'POST', body: plan });
+    const { done, waitsFor } = await request(volumesPath('failover', claim, { nodeIsOff }), { method: 'POST', body: plan });
     return !done && `the failover: ${waitsFor}`;
   });
 }
