@@ -106,8 +106,8 @@ void control_assignment_received(struct control *control, const struct wire_assi
     const bool has_ended =
         assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED || state_is_finished(assignment->state);
     struct model_key key;
-    /* A pod's assignment can arrive before its workload. The entry that is created here keeps its
-     * key when the object arrives, so the key must be that of a workload. */
+    /* A pod's assignment can arrive before its workload. The controllers rely on every entry to
+     * have the key of a workload. */
     if (!has_ended && workload_find(control, assignment->slot.workload_uid) == NULL &&
         model_workload_key(assignment->workload_key, &key))
         (void)workload_ensure(control, assignment->slot.workload_uid, MODEL_KEY_TEXT(&key));
@@ -245,6 +245,26 @@ void control_offered(struct control *control, const struct control_view *view,
 
 /* ---- Main loop */
 
+/* An entry that an assignment has created has the key that the assignment named. If that was wrong,
+ * the entry hides the workload that really has the UID, so this replaces it. Returns true if it
+ * did. */
+static bool replace_if_misnamed(const struct reconcile_context *ctx,
+                                struct control_workload *workload)
+{
+    if (workload->hlc != 0 || workload->frozen || workload_has_pods(workload))
+        return false;
+    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct model_kind_info *kind = object != NULL ? model_key_kind(object->key) : NULL;
+    if (kind == NULL || !model_kind_is_workload(kind) || string_equal(object->key, workload->key))
+        return false;
+    MEM_AUTO char *wrong_key = mem_strdup(workload->key);
+    workload_free(ctx->control, workload);
+    workloads_schedule_by_key(ctx->control, wrong_key, ctx->view->now.boot_ms + 1);
+    if (!model_is_revision(object->key, object->body))
+        control_object_changed(ctx->control, object->uid, object->key, ctx->view->now.boot_ms + 1);
+    return true;
+}
+
 /* Frees a deleted workload once none of its pods runs on any node. A newer workload of the same
  * name may then start. */
 static void free_if_gone(const struct reconcile_context *ctx, struct control_workload *workload)
@@ -292,7 +312,8 @@ static void run_workload(const struct reconcile_context *ctx, struct control_wor
         workload_unschedule(control, workload);
         workload_schedule(control, workload, now_boot_ms + 1);
     }
-    free_if_gone(ctx, workload);
+    if (!replace_if_misnamed(ctx, workload))
+        free_if_gone(ctx, workload);
 }
 
 /* Reconciles the workloads that are due, within the budget (docs/adr/0303). Urgent ones go first,

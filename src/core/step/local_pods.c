@@ -13,6 +13,7 @@
 #include "base/minmax.h"
 #include "base/utf8.h"
 #include "controllers/lease_stops.h"
+#include "model/pod/identity.h"
 #include "shoal/finished.h"
 #include "shoal/leases.h"
 #include "src/core/step/controllers.h"
@@ -119,13 +120,23 @@ static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
     return assignment;
 }
 
+/* Decodes an assignment from the disk or from a pod's tag. Returns false if it is damaged, which
+ * includes a key that is not that of a workload. */
+static bool decode_stored(struct core *core, struct bytes encoded,
+                          struct wire_assignment *ret_assignment)
+{
+    struct model_key key;
+    return wire_assignment_decode(encoded, &core->arena, ret_assignment) == WIRE_OK &&
+           model_workload_key(ret_assignment->workload_key, &key);
+}
+
 /* Finds the pod's persisted assignment. Returns NULL if there is none. */
 static struct resumable *find_resumable(struct core *core, const uint8_t pod_uid[static 16],
                                         struct wire_assignment *ret_assignment)
 {
     struct resumable *resumable = find_stored_pod(core, pod_uid);
-    if (resumable == NULL || wire_assignment_decode(bytes_of_buf(&resumable->encoded), &core->arena,
-                                                    ret_assignment) != WIRE_OK)
+    if (resumable == NULL ||
+        !decode_stored(core, bytes_of_buf(&resumable->encoded), ret_assignment))
         return NULL;
     return resumable;
 }
@@ -149,7 +160,7 @@ void local_pods_adopt(struct core *core, const struct event *event)
 {
     struct wire_assignment assignment, last;
     wire_arena_reset(&core->arena);
-    if (wire_assignment_decode(event->payload, &core->arena, &assignment) != WIRE_OK) {
+    if (!decode_stored(core, event->payload, &assignment)) {
         effects_pod_stop(core->effects, event->pod.pod_uid, 0, "the pod has an unrecognized tag");
         return;
     }
@@ -175,12 +186,17 @@ void local_pods_resume(struct core *core)
         struct wire_assignment assignment;
         struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
         wire_arena_reset(&core->arena);
-        bool known = wire_assignment_decode(encoded, &core->arena, &assignment) == WIRE_OK;
+        if (!decode_stored(core, encoded, &assignment)) {
+            effects_trace(core->effects,
+                          "ignoring a pod assignment on disk that names no workload");
+            effects_mark_warning(core->effects);
+            continue;
+        }
         finished_count += resumable->is_finished;
         core->skips_gossip = resumable->is_finished && finished_count > FINISHED_GOSSIPED_MAX;
-        if (known && resumable->is_history)
+        if (resumable->is_history)
             control_restore_history(core->control, &view, &assignment, &core->control_output);
-        else if (known && !resumable->adopted)
+        else if (!resumable->adopted)
             control_resume(core->control, &view, &assignment, wait_ms, &core->control_output);
     }
     core->skips_gossip = false;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
@@ -313,22 +314,28 @@ static uint64_t pods_started_after(const struct buf *bytes)
     return count;
 }
 
-/* Appends the assignment of a pod in a slot that the Deployment does not have. */
+/* Returns the assignment of a pod in a slot that the Deployment does not have. */
+static struct wire_assignment assignment_of(uint64_t node, const char *workload_key)
+{
+    return (struct wire_assignment){
+        .node = node,
+        .node_generation = 1,
+        .seq = 1,
+        .pod_uid = {9},
+        .slot = {.workload_uid = {SHARED_UID}, .ordinal = 5},
+        .template_hash = 1,
+        .state = WIRE_ASSIGNMENT_STATE_RUNNING,
+        .object_generation = 1,
+        .created_wall_ms = WALL_0,
+        .workload_key = bytes_of_string(workload_key),
+        .pod_name = bytes_of_string("web-5"),
+    };
+}
+
 static void put_assignment_of(struct buf *out, const char *workload_key)
 {
-    wire_put_assignment(out, &(struct wire_assignment){
-                                 .node = 0x77,
-                                 .node_generation = 1,
-                                 .seq = 1,
-                                 .pod_uid = {9},
-                                 .slot = {.workload_uid = {SHARED_UID}, .ordinal = 5},
-                                 .template_hash = 1,
-                                 .state = WIRE_ASSIGNMENT_STATE_RUNNING,
-                                 .object_generation = 1,
-                                 .created_wall_ms = WALL_0,
-                                 .workload_key = bytes_of_string(workload_key),
-                                 .pod_name = bytes_of_string("web-5"),
-                             });
+    const struct wire_assignment assignment = assignment_of(0x77, workload_key);
+    wire_put_assignment(out, &assignment);
 }
 
 /* An assignment gives a Deployment's UID the key of a kind without pods, just before the Deployment
@@ -339,6 +346,59 @@ START_TEST(an_assignment_must_name_a_workload)
     put_assignment_of(&bytes, "resourcequotas/default/q");
     put_web(&bytes);
     ck_assert_uint_eq(pods_started_after(&bytes), 1);
+}
+END_TEST
+
+static const char *const wrong_keys[] = {"deployments.apps/default/other",
+                                         "deployments.apps/other/web",
+                                         "statefulsets.apps/default/web",
+                                         "daemonsets.apps/default/web",
+                                         "replicasets.apps/default/web",
+                                         "jobs.batch/default/web",
+                                         "pods/default/web"};
+
+/* Fails without replace_if_misnamed(). */
+START_TEST(an_assignment_with_the_wrong_key_does_not_hide_a_workload)
+{
+    buf_auto_t bytes = BUF_INIT;
+    put_assignment_of(&bytes, wrong_keys[_i]);
+    put_web(&bytes);
+    ck_assert_uint_eq(pods_started_after(&bytes), 1);
+}
+END_TEST
+
+static const char *const damaged_keys[] = {"x", "resourcequotas/default/q", "jobs.batch/"};
+static struct buf damaged;
+
+static void restore_damaged(struct core *core)
+{
+    ck_assert_int_eq(core_restore(core, EFFECT_TABLE_ASSIGNMENT,
+                                  bytes_of_string("0123456789abcdef"), bytes_of_buf(&damaged),
+                                  &ERROR_INIT),
+                     0);
+}
+
+/* The assignment is on disk in even rounds, and in the tag of a running pod in odd ones. Fails
+ * unless decode_stored() checks the key. */
+START_TEST(a_stored_assignment_must_name_a_workload)
+{
+    const bool is_tag = _i % 2 == 1;
+    buf_auto_t bytes = BUF_INIT;
+    cluster_init(&c, 1, 1000);
+    const struct wire_assignment assignment = assignment_of(c.peers[0].node, damaged_keys[_i / 2]);
+    wire_assignment_encode(&assignment, &damaged);
+    c.restores = is_tag ? NULL : restore_damaged;
+    cluster_start(&c, 0);
+    if (is_tag)
+        cluster_step(&c, 0,
+                     &(struct event){.kind = EVENT_POD_ADOPTED,
+                                     .payload = bytes_of_buf(&damaged),
+                                     .pod = {.pod_uid = {9}, .state = assignment.state}});
+    buf_fini(&damaged);
+    cluster_run(&c, 5000);
+    ck_assert_uint_eq(c.peers[0].pods_stopped, is_tag);
+    ck_assert_ptr_null(core_assignment_of_pod(c.peers[0].core, assignment.pod_uid));
+    cluster_fini(&c);
 }
 END_TEST
 
@@ -363,6 +423,10 @@ int main(void)
     tcase_add_test(tcase, nothing_is_rescheduled_during_a_sync);
     tcase_add_test(tcase, a_malicious_member_does_no_harm);
     tcase_add_test(tcase, an_assignment_must_name_a_workload);
+    tcase_add_loop_test(tcase, an_assignment_with_the_wrong_key_does_not_hide_a_workload, 0,
+                        ARRAY_LENGTH(wrong_keys));
+    tcase_add_loop_test(tcase, a_stored_assignment_must_name_a_workload, 0,
+                        2 * ARRAY_LENGTH(damaged_keys));
     tcase_add_test(tcase, an_object_with_the_same_uid_does_not_hide_a_workload);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
