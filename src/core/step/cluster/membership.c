@@ -191,25 +191,25 @@ static void member_changed(struct core *core, const struct member_output_item *i
 
 void swim_update_self(struct core *core, const struct wire_member *record)
 {
+    uint8_t key[8];
     review_vote(core, record);
     member_update_self(core->members, core->now, record, &core->member_output);
     swim_flush(core);
+    /* The member table reports only changes of other members, but this node's API shows its own
+     * record too, in the Node and in its pods. */
+    effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED, node_key(core->node, key),
+                   (struct bytes){.data = NULL});
 }
 
 void swim_moved(struct core *core, const struct address *address)
 {
     struct member_view self;
-    uint8_t key[8];
     if (!member_find(core->members, core->node, &self))
         return;
     struct wire_member record = *self.record;
     record.address.port = address->port;
     ARRAY_COPY(record.address.ip, address->ip);
     swim_update_self(core, &record);
-    /* The member table reports only changes of other members, but this node's own API shows the
-     * address too, in the Node and in its pods. */
-    effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED, node_key(core->node, key),
-                   (struct bytes){.data = NULL});
 }
 
 void swim_pod_subnet(struct core *core, struct bytes subnet)

@@ -751,6 +751,27 @@ START_TEST(an_address_change_is_announced)
 }
 END_TEST
 
+START_TEST(every_change_of_its_own_record_reaches_the_watches_of_a_node)
+{
+    static const uint8_t subnet[] = {10, 77, 0, 0, 24};
+    struct core_member self;
+    buf_auto_t cordoned = BUF_INIT;
+    start(3);
+    ck_assert(core_member(c.peers[0].core, c.peers[0].node, &self));
+    struct wire_member record = *self.record;
+    record.unschedulable = true;
+    wire_member_encode(&record, &cordoned);
+    const struct event events[] = {
+        {.kind = EVENT_POD_SUBNET, .payload = {subnet, sizeof(subnet)}},
+        {.kind = EVENT_NODE_METADATA, .payload = {cordoned.data, cordoned.size_bytes}}};
+    member_changes_count = 0;
+    c.step_ended = count_member_changes;
+    cluster_step(&c, 0, &events[_i]);
+    ck_assert_uint_eq(member_changes_count, 1);
+    cluster_fini(&c);
+}
+END_TEST
+
 /* Runs the Deployment, and returns a peer that has one of its pods. */
 static size_t start_with_pods(size_t count)
 {
@@ -859,6 +880,7 @@ int main(void)
     tcase_add_test(tcase, an_unknown_local_assignment_is_released);
     tcase_add_test(tcase, new_seeds_and_duplicate_identities_are_handled);
     tcase_add_test(tcase, an_address_change_is_announced);
+    tcase_add_loop_test(tcase, every_change_of_its_own_record_reaches_the_watches_of_a_node, 0, 2);
     tcase_add_test(tcase, a_shutdown_moves_the_pods_and_keeps_the_member);
     tcase_add_loop_test(tcase, peers_wait_only_for_an_agent_that_leaves_its_pods_running, 0, 2);
     tcase_add_loop_test(tcase, a_shutdown_waits_for_the_grace_period_but_not_forever, 0, 3);
