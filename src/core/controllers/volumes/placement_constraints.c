@@ -202,6 +202,13 @@ static bool note_selected(const struct control_view *view, const struct store_ob
     return true;
 }
 
+static bool may_lead(const struct control_view *view, const struct sibling *sibling)
+{
+    struct model_binding binding;
+    return sibling->is_mutual && !model_deletion_of(sibling->pvc->body).marked &&
+           !volumes_binding(view, sibling->pvc, &binding);
+}
+
 /* Handles a volume group of which no PVC has a node yet. Its first unbound PVC is the *leader*,
  * which every pod binds before its own. If several pods start at the same time, the register of
  * that one PVC thus decides the node for all of them. */
@@ -210,17 +217,30 @@ static void note_leader(const struct control_view *view, const struct siblings *
 {
     for (size_t i = 0; i < siblings->count && place->leader == NULL && !place->nowhere; i++) {
         const struct sibling *sibling = &siblings->items[i];
-        struct model_binding binding;
         if (sibling->pvc == NULL) {
             forbid(place, CAUSE_CLAIM_MISSING,
                    "persistentvolumeclaim \"%.*s\" of the volume group not found",
                    BYTES_ARGS(sibling->name));
-        } else if (sibling->is_mutual && !model_deletion_of(sibling->pvc->body).marked &&
-                   !volumes_binding(view, sibling->pvc, &binding)) {
+        } else if (may_lead(view, sibling)) {
             place->leader = sibling->pvc;
             note_free(view, sibling->pvc, model_key_name(sibling->pvc->key), place);
         }
     }
+}
+
+/* Handles the PVC whose selected node is that of its group. A CSI driver can reject the node until
+ * it has provisioned the volume. The PVC stays the leader for that long, because another one that
+ * selected the same node would keep the group there. */
+static void note_provisional(const struct control_view *view, const struct sibling *sibling,
+                             struct volume_constraints *place)
+{
+    struct pv_choice choice;
+    if (!may_lead(view, sibling))
+        return;
+    pv_choose(view, sibling->pvc, &choice);
+    place->read_bytes += choice.read_bytes;
+    if (choice.kind == PV_EXTERNAL)
+        place->leader = sibling->pvc;
 }
 
 static void note_siblings(const struct control_view *view, const struct siblings *siblings,
@@ -234,9 +254,13 @@ static void note_siblings(const struct control_view *view, const struct siblings
             return;
         }
     }
-    for (size_t i = 0; i < siblings->count; i++)
-        if (siblings->items[i].pvc != NULL && note_selected(view, siblings->items[i].pvc, place))
+    for (size_t i = 0; i < siblings->count; i++) {
+        const struct sibling *sibling = &siblings->items[i];
+        if (sibling->pvc != NULL && note_selected(view, sibling->pvc, place)) {
+            note_provisional(view, sibling, place);
             return;
+        }
+    }
     note_leader(view, siblings, place);
 }
 

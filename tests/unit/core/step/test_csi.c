@@ -247,6 +247,7 @@ END_TEST
 
 #define GROUP "'" MODEL_ANNOTATION_VOLUME_GROUP "':'a,b'"
 
+/* A pod mounts the first PVC in round 0, and the second in round 1. Round 2 has both pods. */
 START_TEST(a_provisioner_can_reject_the_node_of_a_volume_group)
 {
     char first[256];
@@ -254,7 +255,10 @@ START_TEST(a_provisioner_can_reject_the_node_of_a_volume_group)
     register_driver(1, 9);
     put_claim("a", "'annotations':{" GROUP "},");
     put_claim("b", "'annotations':{" GROUP "},");
-    run_pod("a", "");
+    if (_i != 1)
+        run_pod("a", "");
+    if (_i != 0)
+        run_pod("b", "");
     TEXT_COPY(first, SELECTED());
     ck_assert_str_ne(first, "");
     put_claim("a",
@@ -262,6 +266,24 @@ START_TEST(a_provisioner_can_reject_the_node_of_a_volume_group)
     cluster_run(&c, 5000);
     ck_assert_str_ne(SELECTED(), "");
     ck_assert_str_ne(SELECTED(), first);
+}
+END_TEST
+
+START_TEST(a_later_pvc_of_a_volume_group_selects_the_node_once_the_first_has_its_volume)
+{
+    char first[256], uid[MODEL_UID_TEXT_BYTES];
+    register_driver(0, 9);
+    register_driver(1, 9);
+    put_claim("a", "'annotations':{" GROUP "},");
+    put_claim("b", "'annotations':{" GROUP "},");
+    run_pod("b", "");
+    TEXT_COPY(first, SELECTED());
+    ck_assert_str_ne(first, "");
+    ck_assert_str_eq(annotation_of(CLAIMS "/b", MODEL_ANNOTATION_SELECTED_NODE), "");
+    put_volume("a", "a", model_uid_format(existing_object(c.peers[0].core, CLAIMS "/a").uid, uid));
+    ck_assert_str_eq(annotation_of(CLAIMS "/b", MODEL_ANNOTATION_SELECTED_NODE), first);
+    put_volume("b", "b", model_uid_format(existing_object(c.peers[0].core, CLAIMS "/b").uid, uid));
+    ck_assert_uint_eq(pods_on(0) + pods_on(1), 1);
 }
 END_TEST
 
@@ -772,7 +794,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_pod_waits_for_the_driver_and_then_for_its_volume, 0, 2);
     tcase_add_loop_test(tcase, a_node_needs_the_capacity_that_its_driver_reports, 0, 2);
     tcase_add_test(tcase, a_provisioner_can_reject_the_selected_node);
-    tcase_add_test(tcase, a_provisioner_can_reject_the_node_of_a_volume_group);
+    tcase_add_loop_test(tcase, a_provisioner_can_reject_the_node_of_a_volume_group, 0, 3);
+    tcase_add_test(tcase,
+                   a_later_pvc_of_a_volume_group_selects_the_node_once_the_first_has_its_volume);
     tcase_add_test(tcase, a_node_takes_no_more_volumes_than_its_driver_allows);
     tcase_add_test(tcase, a_volume_stays_with_its_node_until_it_is_unmounted);
     tcase_add_loop_test(tcase, only_a_network_file_system_is_taken_from_a_silent_node, 0, 2);

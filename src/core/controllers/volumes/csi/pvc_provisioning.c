@@ -37,20 +37,23 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
     const bool is_requested =
         string_equal(model_pairs_text(&KUBE_METADATA(pvc)->annotations, name), driver);
     const bool selects = pod != NULL && siblings_selected_node(ctx->view, pvc) == NULL;
+    /* A provisioner removes the selected node if it cannot create the volume there. */
+    if (selects && is_requested && ARRAY_EQUAL(pvc->uid, pod->selected_uid) &&
+        pod->selected_hlc != pvc->version.hlc)
+        return false;
+    /* Every pod that waits for the volume must notice a rejection, and not only the one that has
+     * selected the node. The others would select it again. */
+    if (pod != NULL) {
+        memcpy(pod->selected_uid, pvc->uid, sizeof(pvc->uid));
+        pod->selected_hlc = pvc->version.hlc;
+    }
     if (is_requested && !selects)
         return true;
     json_auto_t *json = model_body_parse(pvc->body);
-    if (selects) {
-        /* A provisioner removes the selected node if it cannot create the volume there. */
-        if (is_requested && ARRAY_EQUAL(pvc->uid, pod->selected_uid) &&
-            pod->selected_hlc != pvc->version.hlc)
-            return false;
-        memcpy(pod->selected_uid, pvc->uid, sizeof(pvc->uid));
-        pod->selected_hlc = pvc->version.hlc;
+    if (selects)
         model_annotate(
             json, MODEL_ANNOTATION_SELECTED_NODE,
             json_stringn((const char *)self->record->name.data, self->record->name.size_bytes));
-    }
     model_annotate(json, MODEL_ANNOTATION_PROVISIONER, json_string(driver));
     model_annotate(json, name, json_string(driver));
     object_submit_if_current(ctx, pvc, json);
