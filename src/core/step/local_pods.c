@@ -186,9 +186,10 @@ void local_pods_resume(struct core *core)
         struct wire_assignment assignment;
         struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
         wire_arena_reset(&core->arena);
-        if (!decode_stored(core, encoded, &assignment)) {
-            effects_trace(core->effects,
-                          "ignoring a pod assignment on disk that names no workload");
+        /* A pod has one record, so a second one with its UID is damaged too. */
+        if (!decode_stored(core, encoded, &assignment) ||
+            (!resumable->is_history && find_stored_pod(core, assignment.pod_uid) != resumable)) {
+            effects_trace(core->effects, "ignoring a damaged pod assignment on disk");
             effects_mark_warning(core->effects);
             continue;
         }

@@ -402,6 +402,30 @@ START_TEST(a_stored_assignment_must_name_a_workload)
 }
 END_TEST
 
+static void restore_twice(struct core *core)
+{
+    struct wire_assignment assignment = assignment_of(c.peers[0].node, WEB);
+    wire_assignment_encode(&assignment, &damaged);
+    restore_damaged(core);
+    buf_clear(&damaged);
+    assignment.state = WIRE_ASSIGNMENT_STATE_STOPPING;
+    wire_assignment_encode(&assignment, &damaged);
+    restore_damaged(core);
+    buf_fini(&damaged);
+}
+
+/* The first record would resume the pod, and the second release its assignment. */
+START_TEST(only_one_stored_assignment_of_a_pod_counts)
+{
+    cluster_init(&c, 1, 1000);
+    c.restores = restore_twice;
+    cluster_start(&c, 0);
+    cluster_run(&c, 1000);
+    core_validate(c.peers[0].core);
+    cluster_fini(&c);
+}
+END_TEST
+
 /* The ConfigMap's key sorts first, so a lookup by UID finds it instead of the Deployment. Fails
  * unless workload_object() checks the key. */
 START_TEST(an_object_with_the_same_uid_does_not_hide_a_workload)
@@ -427,6 +451,7 @@ int main(void)
                         ARRAY_LENGTH(wrong_keys));
     tcase_add_loop_test(tcase, a_stored_assignment_must_name_a_workload, 0,
                         2 * ARRAY_LENGTH(damaged_keys));
+    tcase_add_test(tcase, only_one_stored_assignment_of_a_pod_counts);
     tcase_add_test(tcase, an_object_with_the_same_uid_does_not_hide_a_workload);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
