@@ -1,5 +1,7 @@
 /* Reads from a connection: first the handshake, then chunks. */
+#include <errno.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <string.h>
 #include <time.h>
 
@@ -8,6 +10,9 @@
 #include "base/minmax.h"
 #include "src/node/transport/connection_internal.h"
 #include "src/node/transport/net_internal.h"
+
+/* How often a paused connection is checked for a reset. libuv does not watch its socket. */
+#define PAUSE_CHECK_MS 1000
 
 /* Sets TCP_USER_TIMEOUT (tcp(7)) on a gossip connection, where only a dead peer stops reading.
  * Tunnels must not use it, because their readers may pause for an hour, which would trigger the
@@ -264,13 +269,6 @@ void connection_read_early(struct connection *connection)
         on_read((uv_stream_t *)&connection->tcp, size_bytes > 0 ? size_bytes : UV_EOF, &buffer);
 }
 
-void connection_pause(struct connection *connection)
-{
-    connection->paused = true;
-    if (connection->state == CONNECTION_OPEN)
-        uv_read_stop((uv_stream_t *)&connection->tcp);
-}
-
 void connection_deliver(struct connection *connection)
 {
     if (connection->is_opening)
@@ -282,9 +280,33 @@ void connection_deliver(struct connection *connection)
         connection_start_reading(connection);
 }
 
-static void on_resume(uv_timer_t *timer)
+/* A request whose client has gone must end, even if a pod never reads the rest of its input. The
+ * rest of a response is still of use, so this ignores outgoing connections. */
+static bool has_lost_client(struct connection *connection)
 {
-    connection_deliver(timer->data);
+    struct pollfd hangup = {.events = 0};
+    return !connection->outgoing && uv_fileno((uv_handle_t *)&connection->tcp, &hangup.fd) == 0 &&
+           poll(&hangup, 1, 0) == 1 && (hangup.revents & POLLHUP) != 0;
+}
+
+/* Runs periodically during a pause, and once at its end. */
+static void on_pause_timer(uv_timer_t *timer)
+{
+    struct connection *connection = timer->data;
+    if (has_lost_client(connection))
+        connection_fail_errno(connection, ECONNRESET, "lost the connection to");
+    else if (!connection->paused)
+        connection_deliver(connection);
+}
+
+void connection_pause(struct connection *connection)
+{
+    connection->paused = true;
+    if (connection->state != CONNECTION_OPEN)
+        return;
+    uv_read_stop((uv_stream_t *)&connection->tcp);
+    if (!connection->outgoing && connection->pending.code == ERROR_NONE)
+        uv_timer_start(&connection->timer, on_pause_timer, PAUSE_CHECK_MS, PAUSE_CHECK_MS);
 }
 
 void connection_resume(struct connection *connection)
@@ -293,7 +315,7 @@ void connection_resume(struct connection *connection)
         return;
     connection->paused = false;
     if (connection->state == CONNECTION_OPEN && connection->pending.code == ERROR_NONE)
-        uv_timer_start(&connection->timer, on_resume, 0, 0);
+        uv_timer_start(&connection->timer, on_pause_timer, 0, 0);
 }
 
 void connection_discard(struct connection *connection)

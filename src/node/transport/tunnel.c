@@ -124,9 +124,14 @@ static void on_written(struct connection *connection)
     (void)connection_finish(connection);
 }
 
-/* Closes the connection when the linger time expires. */
+/* Resets the connection when the linger time expires. After an ordinary close, the kernel would
+ * keep sending, and a peer that has paused would not learn that the tunnel has ended. */
 static void on_timer(struct connection *connection)
 {
+    int fd = -1;
+    const struct linger reset = {.l_onoff = 1, .l_linger = 0};
+    if (uv_fileno((uv_handle_t *)&connection->tcp, &fd) == 0)
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
     connection_end(connection, NULL, true);
 }
 

@@ -423,6 +423,32 @@ START_TEST(a_paused_end_closes_cleanly)
 }
 END_TEST
 
+/* The end of the tunnel is queued behind data that the far end does not read, as when a pod ignores
+ * the input of a forwarded `exec`. The loop covers an end that reads nothing, and one that reads
+ * slowly. */
+START_TEST(a_paused_end_notices_that_its_client_has_closed)
+{
+    open_client_and_server();
+    far_end.pauses_after_data = true;
+    near_end.to_send_bytes = _i == 0 ? 100000 : 5000000;
+    open_near(0, &server.address);
+    run_until(far_end.received_bytes > 0);
+    const size_t received_bytes = far_end.received_bytes;
+    pass_time(60000);
+    ck_assert_uint_eq(far_end.closed_count, 0);
+    net_tunnel_close(near_end.tunnel);
+    pass_time(5000);
+    run_until(stats_of(&client)->connections_count == 0);
+    if (_i == 1)
+        net_tunnel_resume(far_end.tunnel);
+    pass_time(_i == 0 ? 1000 : 1);
+    ck_assert_uint_eq(far_end.closed_count, 1);
+    ck_assert(far_end.failed);
+    ck_assert_uint_eq(far_end.received_bytes, received_bytes);
+    close_client_and_server();
+}
+END_TEST
+
 START_TEST(a_failed_tunnel_is_explained)
 {
     open_client_and_server();
@@ -504,6 +530,7 @@ int main(void)
     tcase_add_test(cases, a_tunnel_may_be_closed_from_inside_its_callback);
     tcase_add_test(cases, a_paused_end_receives_nothing_until_resumed);
     tcase_add_test(cases, a_paused_end_closes_cleanly);
+    tcase_add_loop_test(cases, a_paused_end_notices_that_its_client_has_closed, 0, 2);
     tcase_add_test(cases, a_failed_tunnel_is_explained);
     tcase_add_test(cases, an_unresponsive_server_times_out);
     tcase_add_test(cases, a_peer_that_dies_in_the_middle_is_an_error);

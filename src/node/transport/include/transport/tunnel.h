@@ -47,14 +47,14 @@ int net_tunnel_write(struct net_tunnel *tunnel, struct bytes data, struct error 
 size_t net_tunnel_queued_bytes(const struct net_tunnel *tunnel);
 bool net_tunnel_is_writable(const struct net_tunnel *tunnel);
 
-/* Suspend and resume `on_data` and `on_eof`. */
+/* Suspend and resume `on_data` and `on_eof`. An incoming tunnel still reports a reset. */
 void net_tunnel_pause(struct net_tunnel *tunnel);
 void net_tunnel_resume(struct net_tunnel *tunnel);
 
 /* Half-closes the tunnel. The peer receives the queued data, followed by `on_eof`. */
 void net_tunnel_shutdown(struct net_tunnel *tunnel);
 /* Releases the tunnel immediately. Queued data is still sent in the background for a few
- * seconds. */
+ * seconds, and the connection is then reset. */
 void net_tunnel_close(struct net_tunnel *tunnel);
 /* Closes the tunnel immediately and discards queued data. No callbacks follow. */
 void net_tunnel_abort(struct net_tunnel *tunnel);
