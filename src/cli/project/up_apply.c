@@ -219,9 +219,9 @@ int up_apply_quietly(const struct up *up, json_t *manifest, struct error *error)
 static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;
-    const int result = up->is_rollback ? route_keys_refresh(&up->project, manifest, error)
-                                       : route_keys_record(&up->project, manifest, error);
-    if (result < 0 || apply_own(up, manifest, &applied, error) < 0)
+    json_auto_t *others = json_array();
+    if (route_keys_prepare(&up->project, manifest, up->is_rollback, others, error) < 0 ||
+        apply_own(up, manifest, &applied, error) < 0)
         return project_prefix_error(&up->project, manifest, error);
     if (!string_equal(applied.result, "unchanged"))
         up_print_change(up, up_service_of(up, manifest), manifest, applied.result);
@@ -230,6 +230,12 @@ static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
          field_at(manifest, "spec.rules") != NULL))
         up->published_ms = client_now_ms(up->project.client);
     json_decref(applied.object);
+    JSON_ARRAY_FOREACH (other, others) {
+        if (up_apply_quietly(up, other, error) < 0)
+            return -1;
+        if (!up_is_selected(up, other))
+            up_print_change(up, up_service_of(up, other), other, "configured");
+    }
     return 0;
 }
 

@@ -391,11 +391,11 @@ static int check_excused(const struct up *up, struct error *error)
     return 0;
 }
 
-/* A rollback has given its routes their latest tokens already. */
+/* A rollback has given its routes the latest tokens of their URLs, but a route may have moved. */
 static int check_tokens(const struct up *up, const json_t *objects, struct error *error)
 {
     JSON_ARRAY_FOREACH (manifest, up->project.compose->objects)
-        if (!up->is_rollback && up_is_selected(up, manifest) &&
+        if (up_is_selected(up, manifest) &&
             route_keys_check(&up->project, manifest, objects, error) < 0)
             return error_prefix(error, "nothing was changed");
     return 0;

@@ -452,7 +452,8 @@ static void forget_tokens(void)
     MEM_AUTO char *names = mem_strdup(SHOAL(1, "get secrets -o name"));
     const char *name = strstr(names, "secret/route-tokens-");
     ck_assert_ptr_nonnull(name);
-    SHOAL(1, "delete %.*s", (int)strcspn(name, "\n"), name);
+    for (; name != NULL; name = strstr(name + 1, "secret/route-tokens-"))
+        SHOAL(1, "delete %.*s", (int)strcspn(name, "\n"), name);
 }
 
 /* The loop covers a token and a group of keys as the replacement. */
@@ -547,6 +548,102 @@ START_TEST(a_waiting_command_does_not_revive_a_token)
         SHOAL(1, "rollback --wait=false");
     EXPECT_HAS(new_secret, "token");
     ck_assert_str_eq(secret_of_route(), new_secret);
+}
+END_TEST
+
+#define MOVED(access)                                                                              \
+    PROJECT(                                                                                       \
+        SERVICE("llm", "x-shoal: {ingress: {host: b.example, port: 80, tls: false, " access "}}"))
+
+/* The loop replaces the token with the move, after it, and with keys. */
+START_TEST(a_moved_route_does_not_get_a_token_back)
+{
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    if (_i == 1)
+        deploy_as_alice(MOVED("token: old"), NULL);
+    deploy_as_alice(_i < 2 ? MOVED("token: new") : MOVED("keys: team"), NULL);
+    expect_rejected_token(ROUTE("token: old"));
+    EXPECT_MATCH(fails("rollback --wait=false --to-revision 1"),
+                 "nothing was changed: the token of a.example/ has been replaced");
+    deploy_as_alice(_i < 2 ? ROUTE("token: new") : ROUTE("keys: team"), NULL);
+}
+END_TEST
+
+#define TWO_ROUTES(first, second)                                                                  \
+    PROJECT(SERVICE("llm", "x-shoal: {ingress: [{host: a.example, port: 80, tls: false, " first    \
+                           "}, {host: b.example, port: 80, tls: false, " second "}]}"))
+
+START_TEST(the_routes_of_a_service_may_have_different_tokens)
+{
+    deploy_as_alice(TWO_ROUTES("token: one", "token: two"), NULL);
+    deploy_as_alice(ROUTE("token: one"), NULL);
+    SHOAL(1, "rollback --wait=false --to-revision 1");
+    deploy_as_alice(TWO_ROUTES("token: one", "token: three"), NULL);
+    SHOAL(1, "down");
+    deploy_as_alice(TWO_ROUTES("token: one", "token: three"), NULL);
+}
+END_TEST
+
+static void replace_token_and_remove_route(void)
+{
+    replace_token();
+    SHOAL(1, "delete ingress a-example");
+}
+
+/* The rollback finds no live route whose token it could keep. */
+START_TEST(a_waiting_rollback_does_not_revive_the_token_of_a_removed_route)
+{
+    static const char slow[] = PROJECT(SERVICE("db", "init: true") SERVICE(
+        "llm", "depends_on: [db], x-shoal: {ingress: {host: a.example, port: 80, tls: false, "
+               "token: old}}"));
+    deploy_as_alice(slow, NULL);
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    shoal_meanwhile = replace_token_and_remove_route;
+    EXPECT_MATCH(fails("rollback --wait=false"), "the token of a.example/ has been replaced");
+    ck_assert_str_eq(secret_of_route(), "");
+}
+END_TEST
+
+/* Returns the htpasswd file of a model's route, valid until the next command. */
+static const char *token_of(const char *model)
+{
+    MEM_AUTO char *name =
+        mem_strdup(SHOAL(1,
+                         "get ingresses -l app=%s -o jsonpath={.items[*].metadata"
+                         ".annotations.nginx\\.ingress\\.kubernetes\\.io/auth-secret}",
+                         model));
+    return SHOAL(1, "get secret %s -o jsonpath={.data.auth}", name);
+}
+
+#define NEW_TOKEN "QmVhcmVyOntQTEFJTn1uZXcK" /* "Bearer:{PLAIN}new" */
+#define OPEN_MODEL(name)                                                                           \
+    SERVICE(name, "x-shoal: {ingress: {host: a.example, port: 80, tls: false, model: " name "}}")
+
+/* The loop covers the older and the newer model. */
+START_TEST(a_new_token_of_one_model_reaches_the_others)
+{
+    deploy_as_alice(MODELS("'${KEY:?}'"), "KEY=old");
+    SHOAL(1, "annotate ingress a-example-one by=hand");
+    SHOAL(1, "annotate ingress a-example-two by=hand");
+    become("alice", MODELS("'${KEY:?}'"), "KEY=new");
+    SHOAL(1, UP " %s", _i == 0 ? "one" : "two");
+    ck_assert_str_eq(token_of("one"), NEW_TOKEN);
+    ck_assert_str_eq(token_of("two"), NEW_TOKEN);
+    become("alice", MODELS("old"), NULL);
+    EXPECT_HAS(fails(UP " one"), "has been replaced");
+    EXPECT_HAS(fails(UP " two"), "has been replaced");
+    SHOAL(1, "rollback --wait=false --to-revision 1");
+    ck_assert_str_eq(token_of("one"), NEW_TOKEN);
+    ck_assert_str_eq(token_of("two"), NEW_TOKEN);
+    become("bob", MODELS("'${KEY:?}'"), "KEY=new");
+    ck_assert_ptr_null(strstr(SHOAL(1, UP), "Warning"));
+    ck_assert_str_eq(token_of("one"), NEW_TOKEN);
+    ck_assert_str_eq(token_of("two"), NEW_TOKEN);
+    become("bob", PROJECT(OPEN_MODEL("one") OPEN_MODEL("two")), NULL);
+    SHOAL(1, UP " --yes");
+    EXPECT_MATCH(secret_of_route(), "^ *$");
+    ck_assert_str_eq(SHOAL(1, "get ingresses -o jsonpath={.items[*].metadata.annotations.by}"),
+                     "hand hand");
 }
 END_TEST
 
@@ -852,6 +949,10 @@ int main(void)
     tcase_add_loop_test(tcase, a_failed_up_replaces_no_token, 0, 2);
     tcase_add_loop_test(tcase, a_waiting_command_does_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
+    tcase_add_loop_test(tcase, a_moved_route_does_not_get_a_token_back, 0, 3);
+    tcase_add_test(tcase, the_routes_of_a_service_may_have_different_tokens);
+    tcase_add_test(tcase, a_waiting_rollback_does_not_revive_the_token_of_a_removed_route);
+    tcase_add_loop_test(tcase, a_new_token_of_one_model_reaches_the_others, 0, 2);
     tcase_add_test(tcase, a_rollback_restores_the_files_that_its_checkout_lacked);
     tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);
     tcase_add_loop_test(tcase, an_ignored_file_of_another_checkout_is_deleted_only_with_consent, 0,

@@ -1,19 +1,16 @@
 #include "src/cli/project/networks/replaced_tokens.h"
 
-#include <sodium.h>
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
-#include "base/assert.h"
-#include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "compose/project.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
-#include "src/cli/project/project.h"
+#include "src/cli/project/networks/token_records.h"
+#include "src/cli/project/up.h"
 
 #define AUTH_TYPE MODEL_INGRESS_ANNOTATION "auth-type"
 
@@ -37,16 +34,25 @@ static const char *path_of(const json_t *rule)
     return field_text(json_array_get(field_at(rule, "http.paths"), 0), "path");
 }
 
+static bool is_protected_route(const json_t *manifest)
+{
+    return rule_of(manifest) != NULL &&
+           annotation_of(manifest, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL;
+}
+
+static bool has_same_url(const json_t *a, const json_t *b)
+{
+    return rule_of(a) != NULL && rule_of(b) != NULL &&
+           string_equal(field_text(rule_of(a), "host"), field_text(rule_of(b), "host")) &&
+           string_equal(path_of(rule_of(a)), path_of(rule_of(b)));
+}
+
 /* Prefers the manifest's own Ingress. Another one covers a model that is being restored. */
 static const json_t *find_protected(const json_t *live, const json_t *manifest)
 {
-    const json_t *rule = rule_of(manifest), *found = NULL;
+    const json_t *found = NULL;
     JSON_ARRAY_FOREACH (object, live) {
-        const json_t *other = rule_of(object);
-        if (rule != NULL && other != NULL &&
-            annotation_of(object, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL &&
-            string_equal(field_text(rule, "host"), field_text(other, "host")) &&
-            string_equal(path_of(rule), path_of(other)) &&
+        if (is_protected_route(object) && has_same_url(object, manifest) &&
             (found == NULL || string_equal(field_text(object, "metadata.name"),
                                            field_text(manifest, "metadata.name"))))
             found = object;
@@ -89,153 +95,218 @@ bool route_keys_has_token(const json_t *manifest)
            !string_equal(json_text(annotation_of(manifest, AUTH_TYPE)), MODEL_AUTH_TYPE_KEYS);
 }
 
-/* ---- The tokens that a route has had
- *
- * A Secret for each host and path has a line with the hash of each token, and the latest is last.
- * It lacks the project's label, so that it outlives the revisions and `shoal down`. */
+/* ---- The tokens that a route has had */
 
-#define HASH_BYTES 16
-#define LINE_KEYS  "keys\n" /* The route has changed to a group of keys. */
+/* Each host and path has a record, and so does each service, whose routes may move. */
+enum scope { SCOPE_URL, SCOPE_SERVICE, SCOPES_COUNT };
 
-static void append_hash(struct buf *out, const char *text)
+/* Appends nothing unless the route has keys, or a token whose Secret is among the `objects`. */
+static void append_word(struct buf *line, const json_t *route, const json_t *objects)
 {
-    uint8_t hash[HASH_BYTES];
-    char digits[2 * HASH_BYTES + 1] = "";
-    ASSERT(sodium_init() >= 0);
-    crypto_generichash(hash, sizeof(hash), (const uint8_t *)text, strlen(text), NULL, 0);
-    hex_encode(hash, sizeof(hash), digits);
-    buf_append_text(out, digits);
-}
-
-/* Takes ownership of `name`. */
-static json_t *secret_named(json_t *name)
-{
-    return json_pack("{s:s, s:s, s:{s:o}}", "apiVersion", "v1", "kind", "Secret", "metadata",
-                     "name", name);
-}
-
-/* Appends nothing unless the route has a token whose Secret is among the `objects`. */
-static void append_token_line(struct buf *line, const json_t *route, const json_t *objects)
-{
-    if (!route_keys_has_token(route))
+    if (!route_keys_has_token(route)) {
+        buf_append_text(line, is_protected_route(route) ? TOKEN_RECORD_WORD_KEYS : "");
         return;
-    json_auto_t *name =
-        secret_named(json_incref(annotation_of(route, COMPOSE_ANNOTATION_AUTH_SECRET)));
-    const char *users = field_text(project_find(objects, name), "data.auth");
-    if (users[0] == '\0')
+    }
+    json_auto_t *secret =
+        json_pack("{s:s, s:s, s:{s:O}}", "apiVersion", "v1", "kind", "Secret", "metadata", "name",
+                  annotation_of(route, COMPOSE_ANNOTATION_AUTH_SECRET));
+    token_record_append_word(line, field_text(project_find(objects, secret), "data.auth"));
+}
+
+/* Appends the words of the `routes` that share a record with `manifest`. Of the models of an
+ * endpoint, only the manifest's own counts. */
+static void append_words(struct buf *line, enum scope scope, const json_t *manifest,
+                         const json_t *routes, const json_t *objects)
+{
+    if (scope == SCOPE_URL) {
+        append_word(line, find_protected(routes, manifest), objects);
         return;
-    append_hash(line, users);
-    buf_append_byte(line, '\n');
+    }
+    JSON_ARRAY_FOREACH (route, routes)
+        if (string_equal(project_label(route, "app"), project_label(manifest, "app")))
+            append_word(line, route, objects);
 }
 
-static bool is_protected_route(const json_t *manifest)
+static void append_record_name(struct buf *name, enum scope scope, const json_t *route)
 {
-    return rule_of(manifest) != NULL &&
-           annotation_of(manifest, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL;
+    buf_auto_t subject = BUF_INIT;
+    if (scope == SCOPE_URL)
+        buf_printf(&subject, "%s%s", field_text(rule_of(route), "host"), path_of(rule_of(route)));
+    else
+        buf_printf(&subject, "%s %s", project_label(route, COMPOSE_LABEL_PROJECT),
+                   project_label(route, "app"));
+    token_record_append_name(name, buf_text(&subject));
 }
 
-/* Returns a new manifest for the route's record, or NULL on error. Appends its `lines`. */
-static json_t *read_record(const struct project *project, const json_t *route, struct buf *lines,
-                           struct error *error)
+static int read_record(struct token_record *record, const struct project *project, enum scope scope,
+                       const json_t *route, struct error *error)
 {
-    buf_auto_t url = BUF_INIT, name = BUF_INIT;
-    json_auto_t *live = NULL;
-    buf_printf(&url, "%s%s", field_text(rule_of(route), "host"), path_of(rule_of(route)));
-    buf_append_text(&name, "route-tokens-");
-    append_hash(&name, buf_text(&url));
-    if (resource_get(project->client, &model_kind_secret, project->namespace_name, buf_text(&name),
-                     &live, error) < 0 &&
-        error->code != ERROR_NOT_FOUND)
-        return NULL;
-    *error = ERROR_INIT;
-    json_t *record = secret_named(json_string(buf_text(&name)));
-    json_object_set(field_at(record, "metadata"), "resourceVersion",
-                    field_at(live, "metadata.resourceVersion"));
-    base64_decode(field_text(live, "data.hashes"), lines);
-    return record;
+    buf_auto_t name = BUF_INIT;
+    append_record_name(&name, scope, route);
+    return token_record_read(record, project, buf_text(&name), error);
 }
 
-static int add_line(const struct project *project, json_t *record, struct buf *lines,
-                    const char *line, struct error *error)
+static int reject(const struct project *project, const json_t *route, struct error *error)
 {
-    const char *method = field_at(record, "metadata.resourceVersion") != NULL ? "PUT" : "POST";
-    buf_append_text(lines, line);
-    json_object_set_new(record, "stringData", json_pack("{s:s}", "hashes", buf_text(lines)));
-    return project_write(project, method, record, "application/json", record, error) < 0
-               ? error_prefix(error, "cannot record the token of a route")
-               : 0;
+    buf_auto_t names = BUF_INIT;
+    for (enum scope scope = 0; scope < SCOPES_COUNT; scope++) {
+        append_record_name(&names, scope, route);
+        buf_append_byte(&names, ' ');
+    }
+    return error_set(error, ERROR_CONFLICT,
+                     "the token of %.100s%.100s has been replaced, and this is an earlier one; run "
+                     "`shoal up` with the present token or keys, or a new token; to allow all "
+                     "earlier ones, run: shoal delete secret %s--ignore-not-found -n %s",
+                     field_text(rule_of(route), "host"), path_of(rule_of(route)), buf_text(&names),
+                     project->namespace_name);
 }
 
-static bool has_line(const struct buf *lines, const char *line)
+/* ---- Deploying a route */
+
+struct deployment {
+    const struct project *project;
+    const json_t *manifest;
+    const json_t *live; /* At least the project's Ingresses and Secrets. */
+    json_t *objects;    /* The manifests, and then `live`. A rollback uses the live Secrets. */
+    struct buf word;    /* Of the manifest. */
+};
+
+#define deployment_auto_t __attribute__((cleanup(deployment_fini))) struct deployment
+
+static struct deployment deployment_of(const struct project *project, const json_t *manifest,
+                                       const json_t *live)
 {
-    return strstr(buf_text(lines), line) != NULL;
+    struct deployment deployment = {project, manifest, live, json_array(), BUF_INIT};
+    json_array_extend(deployment.objects, project->compose->objects);
+    JSON_ARRAY_FOREACH (object, live)
+        json_array_append(deployment.objects, object);
+    append_word(&deployment.word, manifest, deployment.objects);
+    return deployment;
 }
 
-static bool is_last_line(const struct buf *lines, const char *line)
+static void deployment_fini(struct deployment *deployment)
 {
-    return lines->size_bytes >= strlen(line) &&
-           string_equal(buf_text(lines) + lines->size_bytes - strlen(line), line);
+    json_decref(deployment->objects);
+    buf_fini(&deployment->word);
 }
 
-/* A route may keep the token that it has, because the `up` that has replaced it for another model
- * may have skipped it. That one is missing from the record if an earlier version has deployed it.
- */
+/* A route may keep the token that it has, because the `up` that has recorded another one may have
+ * failed before it applied that. It is missing from the record if an earlier version has deployed
+ * it. */
 int route_keys_check(const struct project *project, const json_t *manifest, const json_t *objects,
                      struct error *error)
 {
-    buf_auto_t wanted = BUF_INIT, live = BUF_INIT, lines = BUF_INIT;
     if (!is_protected_route(manifest))
         return 0;
-    append_token_line(&wanted, manifest, project->compose->objects);
-    append_token_line(&live, find_protected(objects, manifest), objects);
-    json_auto_t *record = read_record(project, manifest, &lines, error);
-    if (record == NULL || (!has_line(&lines, buf_text(&live)) &&
-                           add_line(project, record, &lines, buf_text(&live), error) < 0))
-        return -1;
-    const char *line = buf_text(&wanted);
-    if (!has_line(&lines, line) || is_last_line(&lines, line) ||
-        string_equal(line, buf_text(&live)))
-        return 0;
-    return error_set(error, ERROR_CONFLICT,
-                     "the token of %.100s%.100s has been replaced, and your files have an earlier "
-                     "one; use the present token or keys, or a new token; to allow all earlier "
-                     "ones, run: shoal delete secret %s -n %s",
-                     field_text(rule_of(manifest), "host"), path_of(rule_of(manifest)),
-                     project_name(record), project->namespace_name);
-}
-
-/* The command may have waited for minutes since route_keys_check(). */
-static int check_again(const struct project *project, const json_t *manifest, struct error *error)
-{
-    json_auto_t *objects = NULL;
-    return project_list(project, &objects, error) < 0
-               ? -1
-               : route_keys_check(project, manifest, objects, error);
-}
-
-int route_keys_record(const struct project *project, const json_t *manifest, struct error *error)
-{
-    buf_auto_t line = BUF_INIT, lines = BUF_INIT;
-    if (!is_protected_route(manifest))
-        return 0;
-    json_auto_t *record = read_record(project, manifest, &lines, error);
-    if (record == NULL)
-        return -1;
-    append_token_line(&line, manifest, project->compose->objects);
-    if (!has_line(&lines, buf_text(&line)))
-        return add_line(project, record, &lines, buf_text(&line), error);
-    if (line.size_bytes == 0 && lines.size_bytes > 0 && !is_last_line(&lines, LINE_KEYS))
-        return add_line(project, record, &lines, LINE_KEYS, error);
-    return is_last_line(&lines, buf_text(&line)) ? 0 : check_again(project, manifest, error);
-}
-
-int route_keys_refresh(const struct project *project, json_t *manifest, struct error *error)
-{
-    if (rule_of(manifest) == NULL)
-        return 0;
-    json_auto_t *manifests = json_pack("[O]", manifest), *states = json_pack("[[]]");
-    if (project_list_kind(project, project_kind(manifest), json_array_get(states, 0), error) < 0)
-        return -1;
-    (void)route_keys_keep(manifests, states);
+    deployment_auto_t deployment = deployment_of(project, manifest, objects);
+    const char *word = buf_text(&deployment.word);
+    for (enum scope scope = 0; scope < SCOPES_COUNT; scope++) {
+        token_record_auto_t record = {.lines = BUF_INIT};
+        buf_auto_t live = BUF_INIT;
+        append_words(&live, scope, manifest, objects, objects);
+        if (read_record(&record, project, scope, manifest, error) < 0 ||
+            (token_record_lacks_any(&record, buf_text(&live)) &&
+             token_record_add(&record, project, buf_text(&live), error) < 0))
+            return -1;
+        if (token_record_is_replaced(&record, word) && strstr(buf_text(&live), word) == NULL)
+            return reject(project, manifest, error);
+    }
     return 0;
+}
+
+/* `fields` is a set from managedFields, whose keys have the prefix "f:". */
+static void drop_fields(json_t *map, json_t *fields)
+{
+    JSON_OBJECT_FOREACH (key, unused, fields)
+        if (string_has_prefix(key, "f:"))
+            json_object_del(map, key + strlen("f:"));
+}
+
+/* Returns a new manifest for a live route, with the token or keys of `source`. It leaves out the
+ * labels and annotations of other managers, which a later `up` would otherwise remove. */
+static json_t *with_keys_of(const json_t *live, const json_t *source)
+{
+    json_t *manifest = json_pack(
+        "{s:s, s:s, s:{s:s, s:o*, s:o}, s:O}", "apiVersion", field_text(live, "apiVersion"), "kind",
+        field_text(live, "kind"), "metadata", "name", project_name(live), "labels",
+        json_deep_copy(field_at(live, "metadata.labels")), "annotations",
+        json_deep_copy(field_at(live, "metadata.annotations")), "spec", field_at(live, "spec"));
+    JSON_ARRAY_FOREACH (entry, field_at(live, "metadata.managedFields")) {
+        if (string_equal(field_text(entry, "manager"), UP_MANAGER) &&
+            string_equal(field_text(entry, "operation"), "Apply"))
+            continue;
+        drop_fields(field_at(manifest, "metadata.labels"),
+                    field_at(entry, "fieldsV1.f:metadata.f:labels"));
+        drop_fields(field_at(manifest, "metadata.annotations"),
+                    field_at(entry, "fieldsV1.f:metadata.f:annotations"));
+    }
+    for (size_t i = 0; i < ARRAY_LENGTH(credentials); i++)
+        json_object_set(field_at(manifest, "metadata.annotations"), credentials[i],
+                        annotation_of(source, credentials[i]));
+    return manifest;
+}
+
+/* The oldest model has the rules of an endpoint, and one with other rules is not served. A new
+ * token must therefore reach them all at once, even those that `up` skips or still waits for. */
+static void find_other_models(const struct deployment *deployment, json_t *others)
+{
+    const json_t *manifest = deployment->manifest;
+    JSON_ARRAY_FOREACH (route, deployment->live) {
+        buf_auto_t word = BUF_INIT;
+        if (!is_protected_route(route) || !has_same_url(route, manifest) ||
+            string_equal(project_name(route), project_name(manifest)))
+            continue;
+        append_word(&word, route, deployment->live);
+        if (!string_equal(buf_text(&word), buf_text(&deployment->word)) ||
+            (!route_keys_has_token(route) &&
+             !json_equal(annotation_of(route, COMPOSE_ANNOTATION_AUTH_SECRET),
+                         annotation_of(manifest, COMPOSE_ANNOTATION_AUTH_SECRET))))
+            json_array_append_new(others, with_keys_of(route, manifest));
+    }
+}
+
+/* Both records are checked first, so that a token that one of them rejects replaces nothing. */
+static int record_token(const struct deployment *deployment, json_t *others, struct error *error)
+{
+    const struct project *project = deployment->project;
+    const json_t *manifest = deployment->manifest;
+    const char *word = buf_text(&deployment->word);
+    if (route_keys_check(project, manifest, deployment->live, error) < 0)
+        return -1;
+    for (enum scope scope = 0; scope < SCOPES_COUNT; scope++) {
+        token_record_auto_t record = {.lines = BUF_INIT};
+        buf_auto_t line = BUF_INIT;
+        if (read_record(&record, project, scope, manifest, error) < 0)
+            return -1;
+        if (token_record_is_replaced(&record, word))
+            continue; /* The route only keeps what it has. */
+        append_words(&line, scope, manifest, project->compose->objects, deployment->objects);
+        /* A route that has only ever had keys needs no record. */
+        if (!token_record_is_latest(&record, word) &&
+            (record.lines.size_bytes > 0 || route_keys_has_token(manifest)) &&
+            token_record_add(&record, project, buf_text(&line), error) < 0)
+            return -1;
+        if (scope == SCOPE_URL && word[0] != '\0')
+            find_other_models(deployment, others);
+    }
+    return 0;
+}
+
+int route_keys_prepare(const struct project *project, json_t *manifest, bool is_rollback,
+                       json_t *others, struct error *error)
+{
+    if (is_rollback ? rule_of(manifest) == NULL : !is_protected_route(manifest))
+        return 0;
+    json_auto_t *live = json_array();
+    json_auto_t *manifests = json_pack("[O]", manifest), *states = json_pack("[O]", live);
+    if (project_list_kind(project, project_kind(manifest), live, error) < 0)
+        return -1;
+    if (is_rollback)
+        (void)route_keys_keep(manifests, states);
+    if (!is_protected_route(manifest))
+        return 0;
+    if (project_list_kind(project, &model_kind_secret, live, error) < 0)
+        return -1;
+    deployment_auto_t deployment = deployment_of(project, manifest, live);
+    return record_token(&deployment, others, error);
 }

@@ -12,19 +12,19 @@ struct project;
  * arrays of the project's objects: the live ones, and then any earlier ones, newest first. Returns
  * true if that has changed a manifest. */
 bool route_keys_keep(json_t *manifests, const json_t *states);
-/* Does the same for one manifest of a rollback, with the routes as they are now. Call it just
- * before the manifest is applied, because another user may have replaced the token meanwhile. */
-int route_keys_refresh(const struct project *project, json_t *manifest, struct error *error);
 /* Returns true if the manifest's auth-secret names a Secret, and not a group of keys. */
 bool route_keys_has_token(const json_t *manifest);
 
-/* These do nothing unless `manifest` is one of the project's routes, and has a token or keys. */
+/* These do nothing unless `manifest` is one of the project's routes. */
 
 /* Fails if the route would get a token back that was replaced. `objects` is from project_list(). */
 int route_keys_check(const struct project *project, const json_t *manifest, const json_t *objects,
                      struct error *error);
-/* Marks the route's earlier tokens as replaced. Call it just before the route is applied, because
- * an `up` that fails earlier has replaced nothing. Fails if its own was replaced meanwhile. */
-int route_keys_record(const struct project *project, const json_t *manifest, struct error *error);
+/* Repeats route_keys_keep() for a rollback, and then the check, because another user may have
+ * replaced the token meanwhile. Marks the route's earlier tokens as replaced, so call it just
+ * before the route is applied: an `up` that fails earlier has replaced nothing. Appends to `others`
+ * the manifests that give the token to the other models of the endpoint; apply those next. */
+int route_keys_prepare(const struct project *project, json_t *manifest, bool is_rollback,
+                       json_t *others, struct error *error);
 
 #endif

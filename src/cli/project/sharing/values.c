@@ -78,6 +78,20 @@ static void read_secret(struct reader *reader, json_t *values, const char *name)
     add_value(reader, values, secret, json_text(id), json_incref(field_at(secret, "data")));
 }
 
+/* A model may use the Secret of another service, which has replaced the token of their endpoint.
+ * The value still gets the ID that the converter gives to this route's token. */
+static void read_token(struct reader *reader, json_t *values, const json_t *route)
+{
+    const char *name = project_annotation(route, COMPOSE_ANNOTATION_AUTH_SECRET);
+    const bool is_own =
+        string_equal(project_label(find_secret(reader, name), "app"), project_label(route, "app"));
+    json_auto_t *found = json_object(),
+                *own_id = json_sprintf(COMPOSE_VALUE_SECRET "%s-token", compose_base_name(route));
+    read_secret(reader, found, name);
+    JSON_OBJECT_FOREACH (id, value, found)
+        json_object_set(values, is_own ? id : json_text(own_id), value);
+}
+
 static json_t *read_service(struct reader *reader, const json_t *workload, const json_t *objects)
 {
     const json_t *pod = compose_pod_spec(workload);
@@ -89,7 +103,7 @@ static json_t *read_service(struct reader *reader, const json_t *workload, const
             read_secret(reader, values, field_text(volume, "secret.secretName"));
     JSON_ARRAY_FOREACH (object, objects)
         if (string_equal(project_label(object, "app"), project_name(workload)))
-            read_secret(reader, values, project_annotation(object, COMPOSE_ANNOTATION_AUTH_SECRET));
+            read_token(reader, values, object);
     return values;
 }
 
