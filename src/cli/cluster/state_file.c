@@ -1,8 +1,13 @@
 /* shoal admin state save, restore and repair: the commands for a node's state file. */
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "model/kind.h"
+#include "model/object/api_key.h"
 #include "os/file.h"
 #include "os/platform.h"
 #include "src/cli/arguments.h"
@@ -128,6 +133,33 @@ static const struct cli_option restore_options[] = {
     {.name = NULL},
 };
 
+static void note_api_key(void *context, const char *key, const uint8_t uid[static 16],
+                         wall_ms_t created_wall_ms, wall_ms_t written_wall_ms, json_t *object,
+                         bool is_sealed)
+{
+    struct buf *names = context;
+    if (model_key_kind(key) == &model_kind_secret && !is_sealed &&
+        string_equal(field_text(object, "type"), MODEL_API_KEY_SECRET_TYPE))
+        buf_printf(names, "%s%s", names->size_bytes > 0 ? ", " : "", strchr(key, '/') + 1);
+}
+
+/* Only other nodes can know what was revoked after the file was saved. */
+static void warn_of_revocations(struct cli *cli, const struct cli_arguments *arguments)
+{
+    buf_auto_t names = BUF_INIT;
+    (void)cli->program->backup_each_object(cli_operand(arguments, 0),
+                                           cli_value(arguments, "data-dir"), note_api_key, &names,
+                                           &ERROR_INIT);
+    cli_print(cli, "unless other nodes are running, the credentials and route tokens in the file "
+                   "are valid, even if they were revoked or replaced later; check `shoal access "
+                   "list`, and run `shoal up` with the present tokens");
+    if (names.size_bytes == 0)
+        return;
+    cli_print(cli, "so are these API keys; to revoke NAMESPACE/GROUP.NAME, run `shoal access key "
+                   "GROUP --revoke NAME -n NAMESPACE`:");
+    cli_print(cli, buf_text(&names));
+}
+
 static int run_state_restore(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -153,6 +185,7 @@ static int run_state_restore(struct cli *cli, const struct cli_arguments *argume
                        "join one, or recreate them:");
         cli_print(cli, buf_text(&unopened));
     }
+    warn_of_revocations(cli, arguments);
     cli_print(
         cli, new_identity
                  ? "restored as a new node; start the agent, with --join if other nodes are running"

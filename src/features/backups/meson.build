@@ -35,6 +35,7 @@ parts = {
     'cli/offsite_copies.c',
     'cli/restore_command.c',
     'cli/restore_existing_pvc.c',
+    'cli/restore_keys.c',
     'cli/restore_new_pvcs.c',
     'cli/restore_nodes_and_access.c',
     'cli/restore_objects.c',

@@ -647,6 +647,99 @@ START_TEST(a_new_token_of_one_model_reaches_the_others)
 }
 END_TEST
 
+static json_t *saved; /* The objects of a backup file, by key. */
+
+static int each_saved(const char *file, const char *data_dir,
+                      void (*visit)(void *context, const char *key, const uint8_t uid[static 16],
+                                    wall_ms_t created_wall_ms, wall_ms_t written_wall_ms,
+                                    json_t *object, bool is_sealed),
+                      void *context, struct error *error)
+{
+    JSON_OBJECT_FOREACH (key, object, saved)
+        visit(context, key, (const uint8_t[16]){[6] = 0x40}, 1, 1, object, false);
+    return 0;
+}
+
+static void save_secrets_and_routes(void)
+{
+    static const char *const types[] = {"secrets", "ingresses.networking.k8s.io"};
+    saved = json_object();
+    fake_program.backup_each_object = each_saved;
+    for (size_t i = 0; i < 2; i++) {
+        json_auto_t *list = json_loads(SHOAL(1, "get %s -o json", types[i]), 0, NULL);
+        JSON_ARRAY_FOREACH (object, field_at(list, "items")) {
+            char key[256];
+            TEXT_FORMAT(key, "%s/default/%s", types[i], field_text(object, "metadata.name"));
+            json_object_del(field_at(object, "metadata"), "uid");
+            json_object_del(field_at(object, "metadata"), "resourceVersion");
+            json_object_set(saved, key, object);
+        }
+    }
+}
+
+/* The loop covers a route that exists, and one that was deleted. */
+START_TEST(a_restore_does_not_revive_a_token)
+{
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    save_secrets_and_routes();
+    SHOAL(1, "delete ingress a-example");
+    EXPECT_MATCH(SHOAL(1, "restore file -n default"), "a-example in default restored: it accepts");
+    deploy_as_alice(ROUTE("token: new"), NULL);
+    if (_i == 1)
+        SHOAL(1, "down");
+    MEM_AUTO char *before = mem_strdup(secret_of_route());
+    EXPECT_MATCH(shoal_exits(3, 1, NULL, "restore file -n default --overwrite"),
+                 "a-example in default skipped: the token of a.example/ has been replaced");
+    ck_assert_str_eq(secret_of_route(), before);
+    SHOAL(1, "down");
+    expect_rejected_token(ROUTE("token: old"));
+}
+END_TEST
+
+START_TEST(a_restore_does_not_revive_an_api_key_unless_it_is_named)
+{
+    SHOAL(1, "access key team --add ann");
+    SHOAL(1, "access key team --add bob");
+    save_secrets_and_routes();
+    SHOAL(1, "access key team --revoke ann");
+    EXPECT_MATCH(shoal_exits(3, 1, NULL, "restore file -n default --overwrite"),
+                 "team.ann in default skipped: the API key may have been revoked");
+    ck_assert_str_eq(SHOAL(1, "access key team"), "bob\n");
+    EXPECT_MATCH(SHOAL(1, "restore file secret/team.ann"),
+                 "restored: .* run: shoal access key team --revoke ann -n default");
+}
+END_TEST
+
+START_TEST(a_restore_does_not_revive_the_token_of_a_service_account)
+{
+    static const char get[] = "get secret ci -o jsonpath={.data.token}";
+    APPLY(1, "{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token, metadata: "
+             "{name: ci, annotations: {kubernetes.io/service-account.name: default}}}");
+    MEM_AUTO char *old = mem_strdup(SHOAL(1, get));
+    save_secrets_and_routes();
+    EXPECT_MATCH(SHOAL(1, "restore file -n default"), "ci in default unchanged");
+    SHOAL(1, "delete secret ci");
+    SHOAL(1, "restore file -n default");
+    EXPECT_MATCH(SHOAL(1, get), "^ZXlK");
+    ck_assert(!string_equal(SHOAL(1, get), old));
+}
+END_TEST
+
+static int restore_nothing(const char *data_dir, const char *file, bool force, bool *new_identity,
+                           struct buf *ret_unopened, struct error *error)
+{
+    return 0;
+}
+
+START_TEST(restoring_a_node_names_the_api_keys)
+{
+    SHOAL(1, "access key team --add ann");
+    save_secrets_and_routes();
+    fake_program.restore_offline = restore_nothing;
+    EXPECT_MATCH(SHOAL(1, "admin state restore file"), "--revoke NAME.*\ndefault/team.ann\n");
+}
+END_TEST
+
 /* ---- Files that a checkout lacks */
 
 static void measure_volumes(void *context, void (*done)(void *user, json_t *volumes), void *user)
@@ -950,6 +1043,10 @@ int main(void)
     tcase_add_loop_test(tcase, a_waiting_command_does_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
     tcase_add_loop_test(tcase, a_moved_route_does_not_get_a_token_back, 0, 3);
+    tcase_add_loop_test(tcase, a_restore_does_not_revive_a_token, 0, 2);
+    tcase_add_test(tcase, a_restore_does_not_revive_an_api_key_unless_it_is_named);
+    tcase_add_test(tcase, a_restore_does_not_revive_the_token_of_a_service_account);
+    tcase_add_test(tcase, restoring_a_node_names_the_api_keys);
     tcase_add_test(tcase, the_routes_of_a_service_may_have_different_tokens);
     tcase_add_test(tcase, a_waiting_rollback_does_not_revive_the_token_of_a_removed_route);
     tcase_add_loop_test(tcase, a_new_token_of_one_model_reaches_the_others, 0, 2);

@@ -751,6 +751,33 @@ START_TEST(a_pvc_names_the_builtin_class_only_if_another_is_the_default)
 }
 END_TEST
 
+/* The loop covers a new cluster, one that has had the keys since an earlier restore, and the
+ * backup's own cluster. */
+START_TEST(only_a_new_cluster_gets_the_api_keys_that_it_lacks)
+{
+    const struct fake_exchange script[] = {
+        OK(OPERATION "objects", "{\"id\":\"01\",\"cluster\":\"c1\"}\n" LINE(
+                                    "secrets/default/team.ann",
+                                    "\"object\":{\"type\":\"ingress.shoal.dev/api-key\"}") DONE),
+        OK("GET /version", "{}"),
+        MISSING("GET /api/v1/namespaces/default/secrets/team.ann"),
+        OK("GET /shoal/v1/servers",
+           _i == 2 ? "{\"clusterId\":\"c1ff\"}" : "{\"clusterId\":\"c2\"}"),
+        OK("GET /apis/networking.k8s.io/v1/namespaces/default/ingresses",
+           _i == 0 ? "{\"items\":[]}"
+                   : "{\"items\":[{\"metadata\":{\"annotations\":{\"nginx.ingress.kubernetes.io/"
+                     "auth-secret\":\"team\"}}}]}"),
+        OK("POST /api/v1/namespaces/default/secrets" CREATE, "{}"),
+    };
+    struct fake_run run =
+        fake_run_list(script, ARRAY_LENGTH(script) - (size_t)_i,
+                      (const char *const[]){"restore", "--backup", "01", "-n", "default", NULL});
+    ck_assert_int_eq(run.code, _i == 0 ? 0 : 3);
+    EXPECT_HAS(run.out, _i == 0 ? "shoal access key team --revoke ann" : "may have been revoked");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_truncated_response_restores_nothing)
 {
     static const struct fake_exchange script[] = {
@@ -876,6 +903,7 @@ int main(void)
     tcase_add_test(tcase, the_volume_of_a_skipped_pvc_is_kept_for_it);
     tcase_add_test(tcase, a_pvc_asks_for_its_reserved_volume_before_others_can);
     tcase_add_loop_test(tcase, a_pvc_names_the_builtin_class_only_if_another_is_the_default, 0, 4);
+    tcase_add_loop_test(tcase, only_a_new_cluster_gets_the_api_keys_that_it_lacks, 0, 3);
     tcase_add_test(tcase, a_truncated_response_restores_nothing);
     tcase_add_test(tcase, a_run_waits_only_for_nodes_that_are_up);
     suite_add_tcase(suite, tcase);

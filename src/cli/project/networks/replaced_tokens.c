@@ -161,6 +161,21 @@ static int reject(const struct project *project, const json_t *route, struct err
                      project->namespace_name);
 }
 
+int route_keys_check_secret(const struct project *project, const json_t *route,
+                            const json_t *secret, struct error *error)
+{
+    buf_auto_t word = BUF_INIT;
+    token_record_append_word(&word, field_text(secret, "data.auth"));
+    for (enum scope scope = 0; scope < SCOPES_COUNT; scope++) {
+        token_record_auto_t record = {.lines = BUF_INIT};
+        if (read_record(&record, project, scope, route, error) < 0)
+            return -1;
+        if (token_record_is_replaced(&record, buf_text(&word)))
+            return reject(project, route, error);
+    }
+    return 0;
+}
+
 /* ---- Deploying a route */
 
 struct deployment {

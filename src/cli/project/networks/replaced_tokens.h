@@ -15,6 +15,11 @@ bool route_keys_keep(json_t *manifests, const json_t *states);
 /* Returns true if the manifest's auth-secret names a Secret, and not a group of keys. */
 bool route_keys_has_token(const json_t *manifest);
 
+/* Fails if the token in `secret` has been replaced on the route. Writes nothing, and uses only the
+ * project's client and namespace. */
+int route_keys_check_secret(const struct project *project, const json_t *route,
+                            const json_t *secret, struct error *error);
+
 /* These do nothing unless `manifest` is one of the project's routes. */
 
 /* Fails if the route would get a token back that was replaced. `objects` is from project_list(). */

@@ -272,7 +272,10 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
                                   .statuses = json_object(),
                                   .bindings = json_object(),
                                   .holders = json_object()};
-    *ret_objects = (struct backup_objects){.is_offsite = lines != NULL, .failures = json_object()};
+    *ret_objects =
+        (struct backup_objects){.is_offsite = lines != NULL,
+                                .cluster = field_text(json_array_get(lines, 0), "cluster"),
+                                .failures = json_object()};
     int result = parse_selection(&selection, error);
     if (result == 0)
         result = read_backup(&selection, visit, error);

@@ -37,6 +37,7 @@ struct backup_objects {
     struct backup_object *items; /* Sorted by key. */
     size_t count, capacity;
     bool is_offsite;
+    const char *cluster;  /* The start of the ID of an off-site backup's cluster, or "". */
     size_t skipped_count; /* Images and entries that were skipped. */
     json_t *failures; /* The stage of each namespace's first failure. "" is the whole cluster. */
 };

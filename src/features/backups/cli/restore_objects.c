@@ -8,6 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"
 #include "src/cli/client/resource.h"
+#include "src/features/backups/cli/restore_keys.h"
 #include "src/features/backups/cli/restore_order.h"
 #include "src/features/backups/cli/restore_owners.h"
 
@@ -102,8 +103,10 @@ static const bool describes_node[MODEL_KINDS_COUNT] = {
 };
 
 /* Returns why the cluster is complete without the object, or NULL. */
-static const char *why_omit(const struct backup_object *object)
+static const char *why_omit(const struct backup_object *object, const json_t *current)
 {
+    if (current != NULL && restore_keys_is_record(object))
+        return "the cluster keeps its own record of replaced tokens";
     if (object->is_named)
         return NULL;
     if (describes_node[object->key.kind])
@@ -163,6 +166,8 @@ static int create(const struct restore *restore, struct backup_object *object, j
 {
     bool changed = false;
     const char *reason = why_skip(restore, object);
+    if (reason == NULL)
+        reason = restore_keys_why_skip(restore, object, NULL);
     if (reason != NULL)
         return skip(restore, object, reason);
     /* In a dry run, ignore a missing namespace, which a real run would have created. */
@@ -172,7 +177,7 @@ static int create(const struct restore *restore, struct backup_object *object, j
     object->awaits_owners = restore_owners_are_pending(json);
     if (restore_write_status(restore, object, error) < 0)
         return -1;
-    print(restore, object, "restored", NULL);
+    print(restore, object, "restored", restore_keys_note(restore, object, NULL));
     return 0;
 }
 
@@ -185,6 +190,9 @@ static int replace(const struct restore *restore, struct backup_object *object, 
         string_equal(field_text(current, "status.phase"), "Terminating"))
         return error_set(error, ERROR_CONFLICT,
                          "the object is being deleted; try again when it is gone");
+    const char *reason = restore_keys_why_skip(restore, object, current);
+    if (reason != NULL)
+        return skip(restore, object, reason);
     /* An earlier run may have stopped before the owners existed. */
     if (!restore->overwrite && restore_owners_are_pending(current))
         restore_owners_copy(json, current);
@@ -206,7 +214,8 @@ static int replace(const struct restore *restore, struct backup_object *object, 
         return -1;
     if (changed && !restore->overwrite)
         return skip(restore, object, "it exists and differs; --overwrite replaces it");
-    print(restore, object, changed ? "replaced" : "unchanged", NULL);
+    print(restore, object, changed ? "replaced" : "unchanged",
+          restore_keys_note(restore, object, current));
     return 0;
 }
 
@@ -284,7 +293,7 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
         return object->is_implied && kind->defines_resource && error->code == ERROR_DENIED ? 0 : -1;
     if (restore_write_usage(restore, object, &current, error) < 0)
         return -1;
-    const char *reason = current != NULL && object->is_implied ? NULL : why_omit(object);
+    const char *reason = current != NULL && object->is_implied ? NULL : why_omit(object, current);
     int result = reason != NULL ? 0 : restore_prepare(restore, object, &json, error);
     keep_for_claim(object, json, current);
     unbind_external(json, current);

@@ -35,19 +35,10 @@ static bool adapt_volume(json_t *object, const json_t *volume)
            model_driver_is_external(field_text(object, "spec.csi.driver"));
 }
 
-/* The cluster issues a new token, because the old one is bound to its account's UID. */
-static bool adapt_secret(json_t *object, const json_t *volume)
-{
-    if (string_equal(field_text(object, "type"), BACKUP_TOKEN_SECRET_TYPE))
-        json_object_del(object, "data");
-    return true;
-}
-
 /* Each returns false if the object is not restored. */
 static bool (*const adapters[MODEL_KINDS_COUNT])(json_t *object, const json_t *volume) = {
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = adapt_claim,
     [MODEL_KIND_PERSISTENTVOLUME] = adapt_volume,
-    [MODEL_KIND_SECRET] = adapt_secret,
 };
 
 static void adapt_all(json_t *lines)

@@ -61,6 +61,11 @@ int restore_prepare(const struct restore *restore, const struct backup_object *o
     json_t *metadata = json_object_get(*ret_json, "metadata");
     json_object_del(metadata, "deletionTimestamp");
     json_object_del(metadata, "deletionGracePeriodSeconds");
+    /* The cluster issues a new token. The old one is bound to its account's UID, and deleting its
+     * Secret has revoked it. */
+    if (model_kind_info(object->key.kind) == &model_kind_secret &&
+        string_equal(field_text(*ret_json, "type"), BACKUP_TOKEN_SECRET_TYPE))
+        json_object_del(*ret_json, "data");
     return restore_owners_resolve(restore, object->key.namespace_name, *ret_json, error);
 }
 
