@@ -430,6 +430,10 @@ static void take_response(struct downstream *client)
         return;
     }
     client->responded = true;
+    /* Closing the connection marks the end of a body without a length. If that is cut off, even by
+     * the death of this process, the client must get a reset instead. */
+    if (head.body == HTTP1_BODY_TO_END && !head.upgrades)
+        stream_reset_unless_finished(client->stream);
     holding_end(client);
     retries_forget_sent(client);
     client->status = head.status;
@@ -510,16 +514,6 @@ static void try_another(struct downstream *client, bool connect_failed)
     exchange_begin(client);
 }
 
-/* Frees a client whose response is incomplete. If the body has no length, closing the connection
- * would mark its end, so the client gets a reset instead. */
-static void abort_response(struct downstream *client)
-{
-    if (client->state == CLIENT_EXCHANGE && client->response_body.body == HTTP1_BODY_TO_END)
-        stream_abort(client->stream); /* Frees the client. */
-    else
-        downstream_free(client);
-}
-
 static void on_ended(void *user)
 {
     struct downstream *client = user;
@@ -535,7 +529,7 @@ static void on_ended(void *user)
         downstream_next(client);
     } else if (client->responded) {
         client->outcome = OUTCOME_FAILED;
-        abort_response(client);
+        downstream_free(client);
     } else if (retries_may_retry(client)) {
         /* A client can make a healthy pod close a new connection, so that is only a failed
          * response. An idle one may have timed out, and its pod may get the request again. */
@@ -593,7 +587,7 @@ void exchange_check_time(struct downstream *client)
     else if (client->state == CLIENT_HELD)
         downstream_respond(client, 504, "No pod of the Service became ready in time.");
     else if (client->responded)
-        abort_response(client);
+        downstream_free(client);
     else if (!client->request_body.done)
         downstream_respond(client, 408, "Timed out waiting for the rest of the request.");
     else

@@ -267,13 +267,29 @@ void stream_resume(struct stream *stream)
         stream->part->resume(stream->part_user);
 }
 
+static void set_reset_on_close(struct stream *stream, bool resets)
+{
+    const struct linger linger = {.l_onoff = resets};
+    int fd;
+    if (stream->resets != resets && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger));
+    stream->resets = resets;
+}
+
+void stream_reset_unless_finished(struct stream *stream)
+{
+    set_reset_on_close(stream, true);
+}
+
 /* Starts the linger timer once the kernel has all output. Closing with unread input would reset the
  * connection, and the peer could lose the response (RFC 9112 9.6). */
 static void on_shut_down(uv_shutdown_t *request, int status)
 {
     struct stream *stream = request->data;
-    if (!stream->closed)
-        uv_timer_start(&stream->linger, on_linger, LINGER_MS, 0);
+    if (stream->closed)
+        return;
+    set_reset_on_close(stream, false);
+    uv_timer_start(&stream->linger, on_linger, LINGER_MS, 0);
 }
 
 void stream_finish(struct stream *stream)
@@ -529,12 +545,9 @@ void stream_set_small_reads(bool small_reads)
 /* Uses a TCP reset, which also frees the kernel's buffers. */
 void stream_abort(struct stream *stream)
 {
-    static const struct linger reset = {.l_onoff = 1};
-    int fd;
     if (stream->closed)
         return;
-    if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
-        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+    set_reset_on_close(stream, true);
     notify_end(stream);
     /* Free the TLS session now to save memory. The stream itself stays allocated until the end of
      * this loop iteration. */

@@ -146,6 +146,9 @@ void stream_measure(void);
 /* Terminates an accepted stream as if it had failed. Unlike the other functions, it calls
  * `ended`. */
 void stream_abort(struct stream *stream);
+/* Makes the connection end with a TCP reset, unless `stream_finish` has passed all output to the
+ * kernel by then. Does nothing for a virtual stream. */
+void stream_reset_unless_finished(struct stream *stream);
 
 /* Formats the peer's address, such as "192.0.2.1" or "2001:db8::1". */
 void stream_peer(const struct stream *stream, char text[static 46]);

@@ -45,6 +45,7 @@ struct stream {
     bool is_interrupted, has_failed;
     struct buf postponed; /* The input that `stream_interrupt` has returned. */
     bool is_probed, was_full, paused, finishing, closed;
+    bool resets; /* Closing the socket sends a TCP reset. */
 };
 
 struct stream_write {

@@ -113,6 +113,22 @@ class PodTls(unittest.TestCase):
         client, _ = self.begin_body_without_length(b"impatient")
         self.assertRaises(ConnectionResetError, client.read)
 
+    def test_the_death_of_the_proxy_is_not_the_end_of_a_body(self):
+        client, _ = self.begin_body_without_length(b"tls")
+        self.edge.process.kill()
+        self.assertRaises(ConnectionResetError, client.read)
+
+    def test_a_malformed_request_is_not_the_end_of_a_body(self):
+        client = self.enterContext(socket.create_connection(("127.0.0.1", self.edge.http), 60))
+        client.sendall(b"POST / HTTP/1.1\r\nHost: plain\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n")
+        link, response = self.accept(), self.enterContext(client.makefile("rb"))
+        self.assertTrue(link.recv(65536).startswith(b"POST / "))
+        link.sendall(b"HTTP/1.1 200 OK\r\n\r\npart\n")
+        while (response.readline() or self.fail("closed")) != b"part\n":
+            continue
+        client.sendall(b"no size\r\n")
+        self.assertRaises(ConnectionResetError, response.read)
+
     def test_a_pod_without_tls_gets_no_plain_request(self):
         client = self.send(b"tls")
         link = self.accept()
