@@ -299,6 +299,8 @@ static int submit(struct run *run)
     if (check_cluster(run, &error) < 0 || note_bound_files(run, &error) < 0 ||
         run_create(run, manifest, &run->job, &error) < 0) {
         cli_fail(run->cli, &error);
+        if (run->may_exist)
+            run_print_deletion(run);
         return run->client != NULL && client_is_interrupted(run->client) ? RUN_CODE_INTERRUPTED
                                                                          : RUN_CODE_NOT_RUN;
     }

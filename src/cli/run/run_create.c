@@ -263,9 +263,24 @@ static int create_own_object(const struct run *run, const json_t *object, struct
 
 static void delete_own_object(const struct run *run, const json_t *object)
 {
+    struct error error = ERROR_INIT;
     buf_auto_t path = BUF_INIT;
-    resource_path(kind_of(object), run->namespace_name, field_text(object, "metadata.name"), &path);
-    (void)client_delete(run->client, buf_text(&path), &ERROR_INIT);
+    const char *name = field_text(object, "metadata.name");
+    resource_path(kind_of(object), run->namespace_name, name, &path);
+    if (client_delete(run->client, buf_text(&path), &error) == 0 || error.code == ERROR_NOT_FOUND)
+        return;
+    error_prefix(&error, "cannot delete %s %s", kind_of(object)->name, name);
+    output_warning(run->cli, error.message);
+}
+
+/* Another run of the same name replaces unused PVCs with its own, or mounts those of this one. */
+static bool may_have_lost_name(const struct run *run)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *job = NULL;
+    return resource_get(run->client, &model_kind_job, run->namespace_name, buf_text(&run->name),
+                        &job, &error) == 0 ||
+           error.code != ERROR_NOT_FOUND;
 }
 
 /* A second signal gives the same code as a rejection by the API, which has created nothing. */
@@ -282,7 +297,7 @@ static int check_signals(const struct run *run, struct error *error)
 
 /* From here on, a signal must not end the process, which would leave a Secret or a running Job
  * behind. If one arrives while the workload is being created, the caller has to stop that. */
-static int create_objects(const struct run *run, const json_t *manifest, json_t **ret_created,
+static int create_objects(struct run *run, const json_t *manifest, json_t **ret_created,
                           struct error *error)
 {
     json_auto_t *objects = own_objects(run, true);
@@ -294,12 +309,13 @@ static int create_objects(const struct run *run, const json_t *manifest, json_t 
     const bool is_prepared = count == json_array_size(objects) && check_signals(run, error) == 0;
     if (is_prepared && post_manifest(run, manifest, "", ret_created, error) == 0)
         return 0;
-    if (is_prepared && may_have_succeeded(error))
+    run->may_exist = is_prepared && may_have_succeeded(error);
+    if (run->may_exist)
         return error_prefix(error, "%s %s may have been created, and may run",
                             kind_of(manifest)->name, buf_text(&run->name));
-    /* If another run has taken the name, its Job mounts the PVCs. The Secret's name is random, so
-     * it is safe to delete one whose creation has had no response. */
-    const bool has_lost_name = is_prepared && error->code == ERROR_EXISTS;
+    const bool has_lost_name = run->has_workspace && count > 0 && may_have_lost_name(run);
+    /* The Secret's name is random, so it is safe to delete one whose creation has had no response.
+     */
     for (size_t i = 0; i <= count && i < json_array_size(objects); i++) {
         const json_t *object = json_array_get(objects, i);
         if (kind_of(object)->owns_volume_data ? i < count && !has_lost_name

@@ -410,6 +410,7 @@ int run_follow_job(const struct run *run)
         print_fetch_command(run);
     } else if (!has_ended && !is_deleted) {
         fprintf(run->cli->io.err, "The Job was not stopped, and may still run.\n");
+        run_print_deletion(run);
         run_print_commands(run);
     }
     json_decref(job.failure);

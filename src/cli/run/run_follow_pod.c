@@ -16,6 +16,7 @@
 #include "src/cli/pods/own_pod.h"
 #include "src/cli/pods/session.h"
 #include "src/cli/run/run_internal.h"
+#include "src/cli/run/suggested_commands.h"
 
 #define POLL_MS 100
 /* As in a shell. */
@@ -100,6 +101,13 @@ static int await_exit(const struct own_pod *own, int *ret_code, struct error *er
     }
 }
 
+void run_print_deletion(const struct run *run)
+{
+    fprintf(run->cli->io.err, "To delete it, run: %s %s %s\n",
+            advice_command(run->cli, run->arguments, "delete", run->namespace_name),
+            run->is_service ? "pod" : "job", buf_text(&run->name));
+}
+
 /* A pod outlives the connection to it, which the restart of an agent or a network outage can end.
  */
 int run_follow_pod(const struct run *run, bool deletes)
@@ -123,13 +131,21 @@ int run_follow_pod(const struct run *run, bool deletes)
                     "The pod was not deleted, and may still run. To follow it, run: shoal logs -f "
                     "%s -n %s\n",
                     buf_text(&own->name), own->namespace_name);
+            run_print_deletion(run);
             return code;
         }
     }
     /* An interrupted pod that is still pending would start later. */
-    if ((deletes || (!has_started && code == RUN_CODE_INTERRUPTED)) &&
-        own_pod_delete(own, &error) < 0)
+    const bool is_interrupted = code == RUN_CODE_INTERRUPTED && client_is_interrupted(own->client);
+    const bool must_delete = deletes || (is_interrupted && !has_started);
+    if (must_delete && own_pod_delete(own, &error) == 0)
+        return code;
+    if (must_delete)
         cli_fail(own->cli, &error);
+    if (must_delete || is_interrupted) {
+        fputs("The pod was not deleted, and may still run.\n", own->cli->io.err);
+        run_print_deletion(run);
+    }
     return code;
 }
 
@@ -188,8 +204,12 @@ int cli_run_on_node(struct cli *cli, const struct cli_arguments *arguments, json
         return cli_usage_error(cli, arguments, "this check needs the agent of this host");
     const bool is_created = cli_connect(cli, arguments, &pod.client, &error) == 0 &&
                             create_on_own_node(&pod, owned, &error) == 0;
-    const struct run run = {
-        .cli = cli, .client = pod.client, .namespace_name = pod.namespace_name, .name = pod.name};
+    const struct run run = {.cli = cli,
+                            .arguments = arguments,
+                            .is_service = true,
+                            .client = pod.client,
+                            .namespace_name = pod.namespace_name,
+                            .name = pod.name};
     const int code = is_created ? run_follow_pod(&run, true) : cli_fail(cli, &error);
     buf_fini(&pod.name);
     return code;

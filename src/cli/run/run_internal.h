@@ -40,6 +40,7 @@ struct run {
     json_t *sent;         /* What was uploaded from there (result_merge.h). */
     json_t *binds;        /* The mounts to which a service writes (project/binds/local_files.h). */
     json_t *job;          /* As it was created. */
+    bool may_exist;       /* The outcome of the request that creates it is unknown. */
 };
 
 /* ---- run_docker_options.c */
@@ -78,6 +79,8 @@ int run_exit_code(const json_t *ended);
 struct workspace run_workspace(const struct run *run);
 /* Prints how to follow the Job or pod, and fetch its results later. */
 void run_print_commands(const struct run *run);
+/* Prints how to delete a Job or pod that this command may leave running against the user's will. */
+void run_print_deletion(const struct run *run);
 /* Connects the terminal to the pod. Returns 1 if its container has exited already. */
 int run_attach(const struct run *run, const char *pod, struct error *error);
 

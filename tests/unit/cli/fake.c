@@ -313,7 +313,8 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
     static const char *const project_commands[] = {"compose", "down", "rollback",
                                                    "run",     "up",   NULL};
     struct cli_program program = fake_program;
-    program.commands = no_commands;
+    if (program.commands == NULL)
+        program.commands = no_commands;
     struct fake_run run = {.code = -1};
     size_t out_bytes = 0;
     size_t err_bytes = 0;

@@ -5,9 +5,11 @@
 
 #include "base/array.h"
 #include "base/status/cause.h"
+#include "src/cli/run/run_internal.h"
 #include "tests/unit/cli/fake.h"
 
 #define WHO_AM_I {.status = 201, .body = "{\"status\":{\"userInfo\":{\"username\":\"alice\"}}}"}
+#define NO_JOB   {.request = "GET /apis/batch/v1/namespaces/default/jobs/t", .status = 404}
 
 START_TEST(a_dry_run_prints_the_objects)
 {
@@ -184,12 +186,68 @@ START_TEST(a_signal_during_its_creation_stops_the_job)
 }
 END_TEST
 
+/* The loop covers the request that creates the Job, and the one that stops it. */
+START_TEST(a_second_signal_prints_how_to_delete_the_job)
+{
+    static const struct fake_exchange unanswered = {.body = "HTTP/1.1 2", .interrupts = true};
+    static const struct fake_exchange created = {.status = 201, .body = "{}", .interrupts = true};
+    const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        _i == 0 ? (struct fake_exchange){.status = 504, .interrupts = true} : created,
+        unanswered};
+    struct fake_run run = fake_run_list(script, ARRAY_LENGTH(script) - (_i == 0),
+                                        (const char *const[]){"run", "--name=t", "i", NULL});
+    ck_assert_int_eq(run.code, 130);
+    EXPECT_HAS(run.err, "To delete it, run: shoal delete -n default job t\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+static int follow_pod(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct run run = {
+        .cli = cli, .arguments = arguments, .namespace_name = "n", .is_service = true};
+    ck_assert_int_eq(cli_connect(cli, arguments, &run.client, &ERROR_INIT), 0);
+    buf_append_text(&run.name, "p");
+    const int code = run_follow_pod(&run, cli_flag(arguments, "rm", false));
+    buf_fini(&run.name);
+    return code;
+}
+
+/* The loop covers a second signal during the deletion, and a pod that is not to be deleted. */
+START_TEST(a_signal_that_leaves_a_pod_prints_how_to_delete_it)
+{
+    static const struct cli_option options[] = {{.name = "rm"}, {.name = NULL}};
+    static const struct cli_command command = {
+        .name = "follow", .options = options, .remote = true, .run = follow_pod};
+    static const struct cli_command *const commands[] = {&command, NULL};
+    static const struct fake_exchange script[] = {
+        {.status = 200, .body = "{\"status\":{\"phase\":\"Running\"}}"},
+        {.body = "HTTP/1.1 2", .interrupts = true},
+        {.request = "DELETE /api/v1/namespaces/n/pods/p",
+         .body = "HTTP/1.1 2",
+         .interrupts = true}};
+    const struct cli_program program = fake_program;
+    fake_program.commands = commands;
+    struct fake_run run =
+        fake_run_list(script, ARRAY_LENGTH(script) - (_i == 1),
+                      (const char *const[]){"follow", _i == 0 ? "--rm" : NULL, NULL});
+    fake_program = program;
+    ck_assert_int_eq(run.code, 130);
+    EXPECT_HAS(run.err, "may still run.\nTo delete it, run: shoal delete -n n pod p\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_signal_before_its_creation_leaves_nothing)
 {
     static const struct fake_exchange script[] = {
         WHO_AM_I,
         {.status = 201, .body = "{}"},
         {.status = 201, .body = "{}", .interrupts = true},
+        NO_JOB,
         {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
          .status = 200},
     };
@@ -206,6 +264,7 @@ START_TEST(a_job_that_is_rejected_after_a_signal_leaves_nothing)
         {.status = 201, .body = "{}"},
         {.status = 201, .body = "{}"},
         {.status = 403, .interrupts = true},
+        NO_JOB,
         {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
          .status = 200},
     };
@@ -354,13 +413,20 @@ START_TEST(a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back)
 }
 END_TEST
 
-/* The other run has replaced the unused PVC with its own. */
+/* The other run has replaced the unused PVC with its own. The loop covers a run that is told of
+ * that, and one that is interrupted first. */
 START_TEST(a_run_that_loses_its_name_leaves_the_workspace_to_the_winner)
 {
-    static const struct fake_exchange script[] = {
-        WHO_AM_I, {.status = 201, .body = "{}"}, {.status = 201, .body = "{}"}, ALREADY_EXISTS};
+    static const struct fake_exchange endings[] = {ALREADY_EXISTS,
+                                                   {.status = 403, .interrupts = true}};
+    const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        endings[_i],
+        {.request = "GET /apis/batch/v1/namespaces/default/jobs/t", .status = 200, .body = "{}"}};
     struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
-    ck_assert_int_eq(run.code, 125);
+    ck_assert_int_eq(run.code, _i == 0 ? 125 : 130);
     fake_run_fini(&run);
 }
 END_TEST
@@ -373,6 +439,7 @@ START_TEST(a_secret_that_may_have_been_created_is_deleted)
         {.status = 201, .body = "{}"},
         {.status = 201, .body = "{}"},
         {.request = "POST /api/v1/namespaces/default/secrets", .status = 504},
+        NO_JOB,
         {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
          .status = 200},
         {.status = 200},
@@ -424,11 +491,13 @@ int main(void)
     tcase_add_test(tcase, results_are_fetched_after_the_last_pod_has_stopped);
     tcase_add_test(tcase, a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back);
     tcase_add_test(tcase, a_name_is_not_taken_from_another_user);
-    tcase_add_test(tcase, a_run_that_loses_its_name_leaves_the_workspace_to_the_winner);
+    tcase_add_loop_test(tcase, a_run_that_loses_its_name_leaves_the_workspace_to_the_winner, 0, 2);
     tcase_add_test(tcase, a_secret_that_may_have_been_created_is_deleted);
     tcase_add_test(tcase, a_signal_ends_the_removal_of_earlier_runs);
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
     tcase_add_loop_test(tcase, a_signal_during_its_creation_stops_the_job, 0, 2);
+    tcase_add_loop_test(tcase, a_second_signal_prints_how_to_delete_the_job, 0, 2);
+    tcase_add_loop_test(tcase, a_signal_that_leaves_a_pod_prints_how_to_delete_it, 0, 2);
     tcase_add_test(tcase, a_signal_before_its_creation_leaves_nothing);
     tcase_add_test(tcase, a_job_that_is_rejected_after_a_signal_leaves_nothing);
     tcase_add_loop_test(tcase, a_signal_ends_the_wait_for_an_earlier_workspace, 0, 2);
