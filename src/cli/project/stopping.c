@@ -73,13 +73,21 @@ int stopping_undo(const struct project *project, const json_t *object, struct er
     return switch_object(project, object, false, error);
 }
 
+void stopping_mark_restart(const struct project *project, json_t *object, const char *time)
+{
+    json_auto_t *patch = json_pack(
+        "{s:{s:{s:{s:{s:o}}}}}", "spec", "template", "metadata", "annotations",
+        UP_ANNOTATION_RESTARTED,
+        time != NULL ? json_string(time)
+                     : json_sprintf("%llu", (unsigned long long)project->cli->io.now_wall_ms()));
+    json_object_update_recursive(object, patch);
+}
+
 int stopping_restart(const struct project *project, const json_t *object, struct error *error)
 {
     const struct project scope = stopping_scope(project, object);
-    json_auto_t *patch =
-        json_pack("{s:{s:{s:{s:{s:o}}}}}", "spec", "template", "metadata", "annotations",
-                  UP_ANNOTATION_RESTARTED,
-                  json_sprintf("%llu", (unsigned long long)project->cli->io.now_wall_ms()));
+    json_auto_t *patch = json_object();
+    stopping_mark_restart(project, patch, NULL);
     return project_write(&scope, "PATCH", object, PATCH_MERGE, patch, error);
 }
 

@@ -16,6 +16,9 @@ int stopping_stop(const struct project *project, const json_t *objects, struct e
 int stopping_undo(const struct project *project, const json_t *object, struct error *error);
 /* Replaces the pods of a workload that has rollouts, as `rollout restart` does. */
 int stopping_restart(const struct project *project, const json_t *object, struct error *error);
+/* Only sets that annotation in a manifest or a patch: to `time`, or to the present if that is NULL.
+ */
+void stopping_mark_restart(const struct project *project, json_t *object, const char *time);
 /* Returns a copy of `project` with the namespace of `object`. */
 struct project stopping_scope(const struct project *project, const json_t *object);
 

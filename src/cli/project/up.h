@@ -262,12 +262,10 @@ void up_explain(const struct up *up, const struct up_service *service);
 int up_keep_storage(struct up *up, struct error *error);
 /* Fails if a selected service mounts a local path that cannot be sent. */
 int up_check_local_files(const struct up *up, struct error *error);
-/* Call the first before a one-off pod of the service sends its files. If the local files then
- * return to what the service has deployed, its template is unchanged, but its volume is not. The
- * second returns true if the service needs new pods for that reason. */
+/* Call it before a one-off pod of the service sends its files. If the local files then return to
+ * what the service has deployed, its template is unchanged, but its volume is not. */
 int up_note_sent_files(const struct up *up, const struct up_service *service, struct error *error);
-bool up_has_other_files(const struct up_service *service);
-/* Makes that true for a live workload whose volumes have received files in another way. */
+/* Records that the volumes of a live workload have received other files than its template names. */
 int up_note_other_files(const struct project *project, const json_t *live, struct error *error);
 /* Uploads what the selected services mount, and puts the digests in their final manifests. A
  * service keeps its copy of a path that is missing here. */
@@ -289,6 +287,8 @@ int up_check_storage(const json_t *live, const json_t *manifest, struct error *e
 int up_check_claim_owners(const struct up *up, const json_t *objects, struct error *error);
 /* Returns true if the workload can write to storage that outlives its pods. */
 bool up_writes_data(const json_t *workload);
+/* Returns true if the service needs new pods because of up_note_other_files(). */
+bool up_has_other_files(const struct up_service *service);
 /* Raises the request of a PVC's `manifest` to that of the `live` one, which cannot shrink. */
 void up_keep_size(const struct up *up, const json_t *live, json_t *manifest);
 /* Prints the nodes' warnings about files that were not updated, for the pods of one workload. */

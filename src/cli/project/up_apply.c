@@ -401,14 +401,29 @@ static int restart(const struct project *project, struct applied *applied, struc
 }
 
 /* An apply merges two templates, so it must not join an editor's fields with privileges. */
-static int apply_rollout(struct up *up, const struct up_service *service,
+static int apply_rollout(struct up *up, const struct up_service *service, json_t *workload,
                          struct applied *ret_applied, struct error *error)
 {
-    json_t *workload = service->compose->workload;
     if (up->is_rollback && up_needs_administrator(service->live) &&
         !up_needs_administrator(workload) && up_replace_template(&up->project, workload, error) < 0)
         return -1;
     return apply_own(up, workload, ret_applied, error);
+}
+
+/* Returns a new copy of the manifest with the time of the last restart. A node applies unchanged
+ * files again only if that time changes, so a service whose volume has other files needs a new one
+ * even if its pods are replaced anyway. Any other keeps its time, or the apply might remove it. */
+static json_t *with_restart_time(const struct up *up, const struct up_service *service,
+                                 bool restarts)
+{
+    json_t *manifest = json_deep_copy(service->compose->workload);
+    const char *time =
+        project_annotation(compose_pod_template(service->live), UP_ANNOTATION_RESTARTED);
+    if (restarts && up_has_other_files(service))
+        stopping_mark_restart(&up->project, manifest, NULL);
+    else if (time[0] != '\0' && project_kind(manifest)->has_rollouts)
+        stopping_mark_restart(&up->project, manifest, time);
+    return manifest;
 }
 
 /* A dry run neither builds nor pulls, so an unchanged manifest does not prove an unchanged service.
@@ -427,14 +442,16 @@ static const char *describe_result(const struct up *up, struct up_service *servi
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error)
 {
     const struct project *project = &up->project;
-    json_t *manifest = service->compose->workload;
+    /* The apply starts a stopped service. A restart after that would run its command twice. */
+    const bool restarts_first =
+        restarts && stopping_is_stopped(service->live) && project_kind(service->live)->has_rollouts;
+    json_auto_t *manifest = restarts_first ? json_incref(service->compose->workload)
+                                           : with_restart_time(up, service, restarts);
     struct applied applied = {.result = "created"};
     bool runs_again = service->live != NULL && project_kind(manifest)->runs_to_completion &&
                       (restarts || must_run_again(up, service));
     int result = runs_again ? delete_job(up, service, error) : 0;
-    /* The apply starts a stopped service. A restart after that would run its command twice. */
-    if (result == 0 && restarts && stopping_is_stopped(service->live) &&
-        project_kind(service->live)->has_rollouts)
+    if (result == 0 && restarts_first)
         result = stopping_restart(project, service->live, error);
     /* If the manifest has a count, applying it starts the service without running its old version.
      */
@@ -442,7 +459,7 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
         field_number(manifest, "spec.replicas", 0) == 0)
         result = stopping_undo(project, service->live, error);
     if (result == 0 && !project_kind(manifest)->runs_to_completion)
-        result = apply_rollout(up, service, &applied, error);
+        result = apply_rollout(up, service, manifest, &applied, error);
     else if (result == 0 && !(runs_again && project->is_dry_run))
         result = apply_own(up, manifest, &applied, error);
     service->is_replaced =

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
+#include "model/object/revision.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "model/units/quantity.h"
@@ -152,6 +153,13 @@ bool up_writes_data(const json_t *workload)
         if (!field_true(mount, "readOnly"))
             describe_storage(workload, mount, &storage);
     return storage.size_bytes > 0;
+}
+
+bool up_has_other_files(const struct up_service *service)
+{
+    const char *sent_at = project_annotation(service->live, UP_ANNOTATION_FILES_SENT);
+    return sent_at[0] != '\0' &&
+           string_equal(sent_at, project_annotation(service->live, MODEL_ANNOTATION_REVISION));
 }
 
 static uint64_t requested_bytes(const json_t *claim)

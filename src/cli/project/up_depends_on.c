@@ -104,10 +104,10 @@ static int apply_unblocked(struct start *start, struct error *error)
     struct up *up = start->up;
     for (size_t i = 0; i < up->services_count; i++) {
         struct up_service *service = &up->services[i];
-        /* As in Compose, a container that has exited starts again. */
-        bool restarts = up->recreates || (service->gives_exit_code && service->live != NULL) ||
-                        (!up->is_rollback && stopping_has_exits(service->live)) ||
-                        up_has_other_files(service);
+        /* As in Compose, a container that has exited starts again, but not in a rollback. */
+        bool restarts =
+            up->recreates || (service->gives_exit_code && service->live != NULL) ||
+            (stopping_has_exits(service->live) ? !up->is_rollback : up_has_other_files(service));
         if (service->stage != UP_WAITING || !check_schedule(up, service) ||
             !check_dependencies(up, service, &restarts))
             continue;

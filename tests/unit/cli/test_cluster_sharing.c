@@ -41,7 +41,7 @@ int __wrap_images_get_config(const struct images_scope *scope, const char *image
 
 typeof(volume_read_index) __wrap_volume_read_index, __real_volume_read_index;
 
-static const char *volume_index; /* Of every volume, or NULL. */
+static const char *volume_index; /* Of every volume, or NULL. "" cannot be read. */
 
 /* The nodes copy no files to volumes. */
 int __wrap_volume_read_index(const struct volume_source *source, json_t **ret_index,
@@ -50,7 +50,7 @@ int __wrap_volume_read_index(const struct volume_source *source, json_t **ret_in
     if (volume_index == NULL)
         return __real_volume_read_index(source, ret_index, error);
     *ret_index = json_loads(volume_index, 0, NULL);
-    return 0;
+    return *ret_index != NULL ? 0 : error_set(error, ERROR_UNAVAILABLE, "its node is down");
 }
 
 static void write_file(const char *name, const char *text)
@@ -826,6 +826,92 @@ START_TEST(an_ignored_file_of_another_checkout_is_deleted_only_with_consent)
 }
 END_TEST
 
+/* The node applies unchanged files again only if the time of the restart has changed. The loop
+ * covers a service that also changes, and one that does not. */
+START_TEST(up_restores_the_files_that_another_service_has_displaced)
+{
+    static const char changed[] =
+        PROJECT(SERVICE("api", "init: true, volumes: ['./data:/data']") WRITER("new"));
+    static const char compose[] = PROJECT(WRITER("api") WRITER("new"));
+    provide_volumes();
+    become("alice", compose, NULL);
+    create_files("data", "a");
+    SHOAL(1, UP " api");
+    become("bob", compose, NULL);
+    create_files("data", "b");
+    SHOAL(1, UP " new");
+    become("alice", _i == 0 ? changed : compose, NULL);
+    SHOAL(1, UP " api");
+    EXPECT_HAS(template_of("api"), "restartedAt");
+    SHOAL(1, UP);
+    cluster_run(2000);
+    expect_no_change();
+}
+END_TEST
+
+/* The loop covers a restart with other files for a second mount, and the start of a stopped one. */
+START_TEST(restart_and_start_restore_the_files_that_another_service_has_displaced)
+{
+    static const char compose[] =
+        PROJECT(SERVICE("api", "volumes: ['./data:/data', './src:/src:ro']") WRITER("new"));
+    provide_volumes();
+    become("alice", compose, NULL);
+    create_files("data", "a");
+    create_files("src", "c");
+    SHOAL(1, UP " api");
+    become("bob", compose, NULL);
+    create_files("data", "b");
+    SHOAL(1, UP " new");
+    become("alice", compose, NULL);
+    if (_i == 0)
+        create_files("src", "d");
+    else
+        SHOAL(1, "stop api");
+    SHOAL(1, "%s api", _i == 0 ? "restart" : "start");
+    EXPECT_HAS(template_of("api"), "restartedAt");
+}
+END_TEST
+
+/* The loop covers a restart that sends files, after one that does not, and a checkout that lacks
+ * the directory. */
+START_TEST(an_unchanged_up_after_a_restart_replaces_nothing)
+{
+    static const char compose[] = PROJECT(WRITER("api") WRITER("new"));
+    provide_volumes();
+    become("alice", compose, NULL);
+    create_files("data", "a");
+    SHOAL(1, UP);
+    SHOAL(1, "restart");
+    if (_i == 0)
+        create_files("data", "b");
+    else
+        become("bob", compose, NULL);
+    SHOAL(1, "restart");
+    become("alice", compose, NULL);
+    expect_no_change();
+    EXPECT_HAS_NOT(expect_no_change(), "configured");
+}
+END_TEST
+
+/* The loop covers a service that was skipped, and one whose profile was inactive. */
+START_TEST(a_restart_without_the_directory_brings_no_earlier_files_back)
+{
+    static const char *const projects[] = {
+        PROJECT(WRITER("api") WRITER("new")),
+        PROJECT(SERVICE("api", "profiles: [p], volumes: ['./data:/data']") WRITER("new"))};
+    provide_volumes();
+    become("alice", projects[0], NULL);
+    create_files("data", "a");
+    SHOAL(1, UP);
+    become("bob", projects[_i], NULL);
+    create_files("data", "b");
+    SHOAL(1, UP "%s", _i == 0 ? " new" : "");
+    become("carol", projects[0], NULL);
+    SHOAL(1, "restart api");
+    EXPECT_HAS_NOT(template_of("api"), "a.txt");
+}
+END_TEST
+
 /* The node applies a pod's files again only if its template has changed. The loop covers a checkout
  * that lacks a file, and one that does not. */
 START_TEST(a_rollback_restores_the_files_that_a_new_service_has_deleted)
@@ -843,7 +929,8 @@ START_TEST(a_rollback_restores_the_files_that_a_new_service_has_deleted)
 }
 END_TEST
 
-/* `up` restarts a service that has exited, and its node then applies the files that it names. */
+/* `up` restarts a service that has exited, and its node then applies the files that it names. The
+ * loop also covers one whose status no longer shows the exit, as after --exit-code-from. */
 START_TEST(a_missing_directory_brings_no_earlier_files_back)
 {
     static const char compose[] = PROJECT(WRITER("api") WRITER("new"));
@@ -863,6 +950,9 @@ START_TEST(a_missing_directory_brings_no_earlier_files_back)
     create_files("data", "b");
     SHOAL(1, UP " new");
     become("carol", compose, NULL);
+    if (_i == 1)
+        SHOAL(1, "scale deployment api --replicas=0");
+    cluster_run(10000);
     SHOAL(1, UP);
     EXPECT_HAS_NOT(template_of("api"), "a.txt");
 }
@@ -1054,7 +1144,12 @@ int main(void)
     tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);
     tcase_add_loop_test(tcase, an_ignored_file_of_another_checkout_is_deleted_only_with_consent, 0,
                         2);
-    tcase_add_test(tcase, a_missing_directory_brings_no_earlier_files_back);
+    tcase_add_loop_test(tcase, up_restores_the_files_that_another_service_has_displaced, 0, 2);
+    tcase_add_loop_test(
+        tcase, restart_and_start_restore_the_files_that_another_service_has_displaced, 0, 2);
+    tcase_add_loop_test(tcase, an_unchanged_up_after_a_restart_replaces_nothing, 0, 2);
+    tcase_add_loop_test(tcase, a_restart_without_the_directory_brings_no_earlier_files_back, 0, 2);
+    tcase_add_loop_test(tcase, a_missing_directory_brings_no_earlier_files_back, 0, 2);
     tcase_add_loop_test(tcase, another_directory_does_not_get_the_data_that_down_has_kept, 0, 2);
     tcase_add_test(tcase, a_missing_directory_around_another_mount_is_not_emptied);
     tcase_add_loop_test(tcase, a_forged_revision_gives_a_removed_service_no_volume_of_the_host, 0,

@@ -22,6 +22,7 @@
 #include "src/cli/project/revisions.h"
 #include "src/cli/project/same_name_projects.h"
 #include "src/cli/project/sharing/up_values.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 
 /* Returns the rest of `path` if it is `top` or below it, or else NULL. */
@@ -221,6 +222,15 @@ static int create_files_secret(const struct up *up, const json_t *files, struct 
     return 0;
 }
 
+/* A path that is missing here changes nothing. If its PVC has received other files since, the
+ * template must therefore stop naming the earlier ones, which a restart would bring back. */
+static bool follows_manifest(const struct up_service *service, const char *target)
+{
+    return !field_true(json_object_get(service->compose->local_mounts, target), "isMissing") ||
+           (up_has_other_files(service) &&
+            field_at(mounts_volume_at(service->live, target), "persistentVolumeClaim") != NULL);
+}
+
 /* Gives `next`, a copy of the live workload, the uploaded files. Returns 1 if they are others. */
 static int take_uploaded_files(const struct up *up, const struct up_service *service, json_t *next,
                                struct error *error)
@@ -234,7 +244,7 @@ static int take_uploaded_files(const struct up *up, const struct up_service *ser
                                          "service %s was not deployed with this mount of %s, "
                                          "so only `shoal up` sends its files",
                                          service->compose->name, field_text(entry, "path")));
-        } else if (!field_true(entry, "isMissing") && mounts_take_files(next, manifest, target)) {
+        } else if (follows_manifest(service, target) && mounts_take_files(next, manifest, target)) {
             is_changed = true;
             if (create_files_secret(up, mounts_files_at(next, target), error) < 0)
                 return -1;
@@ -249,8 +259,10 @@ static int send_to_service(const struct up *up, const struct up_service *service
 {
     json_auto_t *next = json_deep_copy(service->live);
     const int result = take_uploaded_files(up, service, next, error);
-    if (result < 0 || (result == 0 && overwrites == NULL))
+    if (result < 0 || (result == 0 && overwrites == NULL && !up_has_other_files(service)))
         return result;
+    if (up_has_other_files(service)) /* The node then applies unchanged files again. */
+        stopping_mark_restart(&up->project, next, NULL);
     if (request_overwrites(&up->project, next, overwrites, error) < 0)
         return -1;
     return up_replace_template(&up->project, next, error) < 0 ? -1 : 1;

@@ -260,7 +260,7 @@ static bool displaces_files(const struct up *up, const struct up_service *servic
     return false;
 }
 
-/* The services that a command skips see the files that the others send to a shared directory. Their
+/* Skipped and inactive services see the files that the others send to a shared directory. Their
  * templates do not show that, so the next `up` or rollback would not restore their own. */
 static int note_shared_files(const struct up *up, struct error *error)
 {
@@ -269,14 +269,11 @@ static int note_shared_files(const struct up *up, struct error *error)
         if (up->services[i].stage != UP_SKIPPED)
             json_object_set_new(selected, project_name(up->services[i].compose->workload),
                                 json_true());
-    if (json_object_size(selected) == up->services_count)
-        return 0;
     if (project_list(&up->project, &objects, error) < 0)
         return -1;
     JSON_ARRAY_FOREACH (live, objects) {
         bool is_displaced = false;
-        /* A rollback must not repeat a command that has ended, and `up` restarts it anyway. */
-        if (!project_kind(live)->has_rollouts || stopping_has_exits(live) ||
+        if (!project_kind(live)->has_rollouts ||
             json_object_get(selected, project_name(live)) != NULL)
             continue;
         for (size_t i = 0; i < up->services_count; i++)
@@ -339,11 +336,4 @@ int up_note_sent_files(const struct up *up, const struct up_service *service, st
             mounts_correspond(service->live, manifest, target, field_text(entry, "path")))
             differs |= mounts_take_files(next, manifest, target);
     return differs ? up_note_other_files(&up->project, service->live, error) : 0;
-}
-
-bool up_has_other_files(const struct up_service *service)
-{
-    const char *sent_at = project_annotation(service->live, UP_ANNOTATION_FILES_SENT);
-    return sent_at[0] != '\0' &&
-           string_equal(sent_at, project_annotation(service->live, MODEL_ANNOTATION_REVISION));
 }
