@@ -431,6 +431,44 @@ START_TEST(an_ignored_model_replaces_that_of_another_user_only_with_consent)
 }
 END_TEST
 
+static void write_model(char first)
+{
+    static char text[100000];
+    memset(text, 'x', sizeof(text) - 1);
+    text[0] = first;
+    write_file("app/a.pkl", text);
+}
+
+/* The loop covers a model of the same size and a missing one, sent by `up` and by `restart`. */
+START_TEST(an_ignored_model_among_tracked_files_is_replaced_only_with_consent)
+{
+    static const char compose[] = PROJECT(SERVICE("api", "volumes: ['./app:/app:ro']"));
+    for (int i = 0; i < 2; i++) {
+        become(i == 0 ? "bob" : "alice", compose, NULL);
+        ck_assert_int_eq(mkdir("app", 0755), 0);
+        write_file(".gitignore", "*.pkl\n");
+        write_file("app/code", fake_user);
+        if (i == 0 && _i % 2 == 0)
+            write_model('b');
+    }
+    SHOAL(1, UP);
+    write_model('a');
+    SHOAL(1, "%s", _i < 2 ? UP : "restart api");
+    expect_no_change();
+    become("bob", compose, NULL);
+    EXPECT_MATCH(fails(UP), "Git ignores, and that admin/alice has sent: ./app\n.*--yes");
+    EXPECT_HAS(fails("restart api"), "admin/alice has sent");
+    write_model('a');
+    SHOAL(1, UP);
+    expect_no_change();
+    write_model('b');
+    EXPECT_HAS(fails(UP), "admin/alice has sent");
+    SHOAL(1, UP " --yes");
+    write_model('c');
+    SHOAL(1, UP);
+}
+END_TEST
+
 /* ---- Tokens */
 
 #define ROUTE(access)                                                                              \
@@ -826,6 +864,49 @@ START_TEST(an_ignored_file_of_another_checkout_is_deleted_only_with_consent)
 }
 END_TEST
 
+START_TEST(a_volume_that_cannot_be_read_gets_other_files_only_with_consent)
+{
+    provide_volumes();
+    become("alice", PROJECT(WRITER("api")), NULL);
+    create_files("data", "ab");
+    SHOAL(1, UP);
+    volume_index = "";
+    SHOAL(1, UP);
+    become("bob", PROJECT(WRITER("api")), NULL);
+    create_files("data", "b");
+    EXPECT_MATCH(fails(UP), "its node is down.*--yes");
+    volume_index = NULL;
+}
+END_TEST
+
+#define NESTED PROJECT(WRITER("api") SERVICE("train", "volumes: ['./data/models:/models']"))
+
+/* The loop covers an inner mount with and without files, and an outer one with and without files in
+ * the inner directory. The node leaves that directory alone only in the last case. */
+START_TEST(the_ignored_files_of_nested_mounts_are_deleted_only_with_consent)
+{
+    provide_volumes();
+    become("alice", NESTED, NULL);
+    create_files("data", "c");
+    create_files("data/models", "a");
+    SHOAL(1, UP " %s", _i < 2 ? "api" : "train");
+    volume_index = _i < 2 ? "{\"sent\": {\"models/a.txt\": [0, \"checksum\"]}}"
+                          : "{\"sent\": {\"models/a.txt\": [0, \"checksum\"]}, "
+                            "\"versions\": {\"train:models\": \"1\"}}";
+    if (_i == 3)
+        SHOAL(1, UP " api");
+    become("bob", NESTED, NULL);
+    write_file(".gitignore", "a.txt\n");
+    create_files("data", "c");
+    create_files("data/models", _i % 2 == 0 ? "b" : "");
+    if (_i < 3)
+        EXPECT_MATCH(fails(_i < 2 ? UP " train" : UP " api"), "deletes .*models/a.txt\n.*--yes");
+    else
+        EXPECT_HAS_NOT(SHOAL(1, UP), "deletes");
+    volume_index = NULL;
+}
+END_TEST
+
 /* The node applies unchanged files again only if the time of the restart has changed. The loop
  * covers a service that also changes, and one that does not. */
 START_TEST(up_restores_the_files_that_another_service_has_displaced)
@@ -1128,6 +1209,8 @@ int main(void)
     tcase_add_test(tcase, a_rollback_asks_before_it_undoes_a_rotation);
     tcase_add_test(tcase, declared_secrets_are_kept_and_guarded);
     tcase_add_test(tcase, an_ignored_model_replaces_that_of_another_user_only_with_consent);
+    tcase_add_loop_test(tcase, an_ignored_model_among_tracked_files_is_replaced_only_with_consent,
+                        0, 4);
     tcase_add_loop_test(tcase, old_files_do_not_revive_a_token, 0, 2);
     tcase_add_loop_test(tcase, a_failed_up_replaces_no_token, 0, 2);
     tcase_add_loop_test(tcase, a_waiting_command_does_not_revive_a_token, 0, 2);
@@ -1144,6 +1227,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);
     tcase_add_loop_test(tcase, an_ignored_file_of_another_checkout_is_deleted_only_with_consent, 0,
                         2);
+    tcase_add_test(tcase, a_volume_that_cannot_be_read_gets_other_files_only_with_consent);
+    tcase_add_loop_test(tcase, the_ignored_files_of_nested_mounts_are_deleted_only_with_consent, 0,
+                        4);
     tcase_add_loop_test(tcase, up_restores_the_files_that_another_service_has_displaced, 0, 2);
     tcase_add_loop_test(
         tcase, restart_and_start_restore_the_files_that_another_service_has_displaced, 0, 2);

@@ -14,10 +14,9 @@
 #include "os/platform.h"
 #include "src/cli/download/partial.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/binds/copy_review.h"
 #include "src/cli/project/binds/ignored.h"
 #include "src/cli/project/binds/mounts.h"
-#include "src/cli/project/revisions.h"
-#include "src/cli/project/sharing/author.h"
 #include "src/cli/run/result_merge.h"
 #include "src/cli/run/suggested_commands.h"
 #include "src/cli/volumes/volume_read.h"
@@ -35,18 +34,19 @@ static json_t *describe_mount(const struct up_service *service, const char *targ
     const json_t *entry = json_object_get(service->compose->local_mounts, target);
     const char *claim =
         field_text(mounts_volume_at(workload, target), "persistentVolumeClaim.claimName");
-    if (service->stage == UP_SKIPPED || claim[0] == '\0' || !field_true(entry, "hasFiles"))
+    if (service->stage == UP_SKIPPED || claim[0] == '\0' || field_true(entry, "isMissing"))
         return NULL;
     return json_pack("{s:s, s:s, s:b, s:s, s:s}", "service", service->compose->name, "source",
                      field_text(entry, "source"), "isFile", field_true(entry, "isFile"), "claim",
                      claim, "subPath", field_text(mounts_at(workload, target), "subPath"));
 }
 
-static void add_mounts(const struct up_service *service, json_t *mounts)
+static void add_mounts(const struct up_service *service, bool with_empty, json_t *mounts)
 {
-    JSON_OBJECT_FOREACH (target, unused, service->compose->local_mounts) {
+    JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts) {
         json_auto_t *mount = describe_mount(service, target);
-        if (field_find(mounts, "source", field_text(mount, "source")) == NULL)
+        if ((with_empty || field_true(entry, "hasFiles")) &&
+            field_find(mounts, "source", field_text(mount, "source")) == NULL)
             json_array_append(mounts, mount);
     }
 }
@@ -55,7 +55,7 @@ void conflicts_list_mounts(const struct up *up, json_t *mounts)
 {
     for (size_t i = 0; i < up->services_count; i++)
         if (project_kind(up->services[i].compose->workload)->has_rollouts)
-            add_mounts(&up->services[i], mounts);
+            add_mounts(&up->services[i], false, mounts);
 }
 
 /* One mount, with its volume's index and its local files. For a single file, those are the files of
@@ -77,8 +77,8 @@ static void print_unchecked(const struct comparison *comparison, const struct er
                                      comparison->volume.pvc, error->message));
 }
 
-/* A volume that cannot be read has an empty index. The command's other steps do not need it. */
-static void comparison_init(struct comparison *comparison, const struct project *project,
+/* Returns false if the volume cannot be read. It then has an empty index. */
+static bool comparison_init(struct comparison *comparison, const struct project *project,
                             const json_t *mount)
 {
     struct error error = ERROR_INIT;
@@ -92,9 +92,11 @@ static void comparison_init(struct comparison *comparison, const struct project 
         .volume = {project->client, project->namespace_name, field_text(mount, "claim")},
         .root_fd = directory_open_path(directory)};
     buf_printf(&comparison->root, "%s/", real != NULL ? real : directory);
-    if (volume_read_index(&comparison->volume, &comparison->volume_index, &error) < 0 &&
-        !volume_read_is_unused(&error))
-        print_unchecked(comparison, &error);
+    if (volume_read_index(&comparison->volume, &comparison->volume_index, &error) == 0 ||
+        volume_read_is_unused(&error))
+        return true;
+    print_unchecked(comparison, &error);
+    return false;
 }
 
 static void comparison_fini(struct comparison *comparison)
@@ -161,16 +163,18 @@ static void print_plain(struct cli *cli, const struct buf *text)
 struct path_list {
     struct buf text;
     size_t count;
+    const char *sender; /* Of the last path. */
 };
 
-static void list_path(struct path_list *list, const struct comparison *comparison, const char *path)
+static void list_path(struct path_list *list, const struct comparison *comparison, const char *path,
+                      const char *sender)
 {
+    list->sender = sender;
     if (++list->count <= NAMES_SHOWN_MAX)
         buf_printf(&list->text, "%s%s", list->count > 1 ? ", " : "", typed_path(comparison, path));
 }
 
-static void warn_of_paths(struct cli *cli, const char *verb, const char *sender,
-                          struct path_list *list)
+static void warn_of_paths(struct cli *cli, const char *verb, struct path_list *list)
 {
     if (list->count > NAMES_SHOWN_MAX)
         buf_printf(&list->text, " and %zu more", list->count - NAMES_SHOWN_MAX);
@@ -178,96 +182,83 @@ static void warn_of_paths(struct cli *cli, const char *verb, const char *sender,
         output_warning(cli, cli_keep(cli,
                                      "this %s files that Git ignores, and that were sent from "
                                      "%.200s: %s",
-                                     verb, sender, buf_text(&list->text)));
+                                     verb, list->sender, buf_text(&list->text)));
     buf_fini(&list->text);
 }
 
+static bool is_at_or_below(const char *path, const char *top)
+{
+    return top[0] == '\0' ||
+           (string_has_prefix(path, top) && strcspn(path + strlen(top), "/") == 0);
+}
+
+/* Returns the other checkout that has sent files to the innermost mount around `path`, or "". */
+static const char *find_sender(json_t *senders, const char *path)
+{
+    const char *innermost = "";
+    JSON_OBJECT_FOREACH (sub_path, unused, senders)
+        if (is_at_or_below(path, sub_path) && strlen(sub_path) > strlen(innermost))
+            innermost = sub_path;
+    return json_text(json_object_get(senders, innermost));
+}
+
+static bool has_other_sender(json_t *senders, const char *top)
+{
+    bool has_any = find_sender(senders, top)[0] != '\0';
+    JSON_OBJECT_FOREACH (sub_path, sender, senders)
+        has_any |= is_at_or_below(sub_path, top) && json_string_length(sender) > 0;
+    return has_any;
+}
+
+/* Returns a new array of the inner mounts that have no files here, which the node leaves alone. */
+static json_t *list_spared(const struct comparison *comparison, json_t *senders)
+{
+    json_t *spared = json_array();
+    JSON_OBJECT_FOREACH (sub_path, unused, senders) {
+        const char *path = local_path_of(comparison, sub_path);
+        bool is_known = false;
+        JSON_OBJECT_FOREACH (key, version, field_at(comparison->volume_index, "versions"))
+            is_known |= strchr(key, ':') != NULL && string_equal(strchr(key, ':') + 1, sub_path);
+        if (!is_known || path == NULL || field_true(comparison->mount, "isFile"))
+            continue;
+        json_auto_t *source = json_sprintf("%s%s", buf_text(&comparison->root), path);
+        const struct ignored_files files =
+            ignored_survey(comparison->project->compose->directory, json_text(source));
+        if (files.count == 0 && !files.has_others)
+            json_array_append_new(spared, json_string(sub_path));
+    }
+    return spared;
+}
+
 /* Two checkouts of one commit have the same tracked files, so a difference there is an update. Each
- * has its own ignored files. Returns true if one of the sender's would be replaced or deleted. */
-static bool review_mount(const struct project *project, const json_t *mount, const char *sender)
+ * has its own ignored files. Returns true if one of another's may be replaced or deleted. */
+static bool review_mount(const struct project *project, const json_t *mount, json_t *senders)
 {
     struct comparison comparison;
     struct path_list replaced = {}, deleted = {};
-    comparison_init(&comparison, project, mount);
+    const bool is_read = comparison_init(&comparison, project, mount);
+    json_auto_t *spared = list_spared(&comparison, senders);
     JSON_OBJECT_FOREACH (remote, version, field_at(comparison.volume_index, "sent")) {
         const char *path = local_path_of(&comparison, remote);
-        if (path == NULL || is_bytecode(path) || !is_ignored(&comparison, path))
+        const char *sender = find_sender(senders, remote);
+        bool is_safe = path == NULL || sender[0] == '\0' || is_bytecode(path);
+        JSON_ARRAY_FOREACH (top, spared)
+            is_safe |= is_at_or_below(remote, json_text(top));
+        if (is_safe || !is_ignored(&comparison, path))
             continue;
         json_auto_t *checksum = local_checksum(&comparison, path);
         if (!json_equal(checksum, json_array_get(version, 1)))
-            list_path(checksum != NULL ? &replaced : &deleted, &comparison, path);
+            list_path(checksum != NULL ? &replaced : &deleted, &comparison, path, sender);
     }
     comparison_fini(&comparison);
-    warn_of_paths(project->cli, "deletes", sender, &deleted);
-    warn_of_paths(project->cli, "replaces", sender, &replaced);
-    return replaced.count + deleted.count > 0;
-}
-
-static bool has_same_files(const json_t *workload, const json_t *other, const char *target)
-{
-    json_auto_t *copy = json_deep_copy(workload);
-    return !mounts_take_files(copy, other, target);
-}
-
-/* Gets the user whose revision first had the live copy of `target`, or "". The name lives as long
- * as the command. */
-static int find_copy_author(const struct project *project, const json_t *live, const char *target,
-                            const char **ret_author, struct error *error)
-{
-    json_auto_t *revisions = NULL, *key = compose_snapshot_key(live);
-    *ret_author = "";
-    if (project_history_list(project, &revisions, error) < 0)
-        return -1;
-    JSON_ARRAY_FOREACH (revision, revisions) {
-        json_auto_t *snapshot = project_history_snapshot(revision);
-        const json_t *recorded = field_at(json_object_get(snapshot, json_text(key)), "object");
-        if (mounts_at(recorded, target) != NULL && has_same_files(live, recorded, target)) {
-            *ret_author = cli_keep(project->cli, "%s",
-                                   project_annotation(revision, HISTORY_ANNOTATION_AUTHOR));
-            break;
-        }
-    }
-    return 0;
-}
-
-/* A copy outside a PVC has no index, so only the whole of it can be compared. Returns 1 if one that
- * consists of ignored files would replace another user's, and otherwise 0 or -1. A clone has such a
- * directory with only a placeholder, which like a missing one changes nothing. */
-static int review_copy(struct up *up, const struct up_service *service, const char *target,
-                       struct error *error)
-{
-    struct project *project = &up->project;
-    const json_t *last = up_last_workload(up, service);
-    json_t *manifest = service->compose->workload;
-    const json_t *entry = json_object_get(service->compose->local_mounts, target);
-    const char *path = field_text(entry, "path"), *author = NULL;
-    const bool is_empty = json_is_false(field_at(entry, "hasFiles"));
-    if (!field_true(entry, "isBind") || field_true(entry, "isMissing") ||
-        field_at(mounts_volume_at(manifest, target), "persistentVolumeClaim") != NULL ||
-        !mounts_correspond(last, manifest, target, path) ||
-        has_same_files(last, manifest, target) ||
-        !(is_empty || ignored_has_all(project->compose->directory, field_text(entry, "source"))))
-        return 0;
-    if (find_copy_author(project, last, target, &author, error) < 0 ||
-        author_identify(project, error) < 0)
-        return -1;
-    if (author[0] == '\0' || string_equal(author, project->author))
-        return 0;
-    const bool keeps = is_empty && up_may_keep_files(service);
-    if (keeps)
-        (void)mounts_take_files(manifest, last, target);
-    output_warning(
-        project->cli,
-        keeps ? cli_keep(project->cli,
-                         "%s has no files here, so service %s keeps those that %.200s has sent",
-                         path, service->compose->name, author)
-              : cli_keep(project->cli,
-                         "this replaces files that Git ignores, and that %.200s has sent: %s",
-                         author, path));
-    if (!keeps && !is_empty && up_may_keep_files(service))
-        fputs("To keep the deployed files, move yours out of that directory.\n",
-              project->cli->io.err);
-    return !keeps;
+    warn_of_paths(project->cli, "deletes", &deleted);
+    warn_of_paths(project->cli, "replaces", &replaced);
+    if (!is_read)
+        output_warning(project->cli,
+                       cli_keep(project->cli,
+                                "this may replace files that another checkout has sent: %s",
+                                advice_short_path(field_text(mount, "source"))));
+    return !is_read || replaced.count + deleted.count > 0;
 }
 
 int conflicts_review_ignored(struct up *up, struct error *error)
@@ -278,20 +269,18 @@ int conflicts_review_ignored(struct up *up, struct error *error)
         const struct up_service *service = &up->services[i];
         JSON_OBJECT_FOREACH (target, unused, service->compose->local_mounts) {
             const int result = service->stage != UP_SKIPPED && !service->is_one_off
-                                   ? review_copy(up, service, target, error)
+                                   ? copy_review_ignored(up, service, target, error)
                                    : 0;
             if (result < 0)
                 return -1;
             must_ask |= result > 0;
         }
-        add_mounts(service, mounts);
+        add_mounts(service, true, mounts);
     }
     JSON_ARRAY_FOREACH (mount, mounts) {
-        const json_t *sender =
-            json_object_get(json_object_get(up->other_senders, field_text(mount, "claim")),
-                            field_text(mount, "subPath"));
-        if (json_string_length(sender) > 0)
-            must_ask |= review_mount(&up->project, mount, json_text(sender));
+        json_t *senders = json_object_get(up->other_senders, field_text(mount, "claim"));
+        if (has_other_sender(senders, field_text(mount, "subPath")))
+            must_ask |= review_mount(&up->project, mount, senders);
     }
     if (!must_ask || up->project.is_dry_run)
         return 0;
@@ -391,7 +380,7 @@ int conflicts_check_arrival(const struct project *project, const struct cli_argu
     json_auto_t *found = json_object();
     JSON_ARRAY_FOREACH (mount, mounts) {
         struct comparison comparison;
-        comparison_init(&comparison, project, mount);
+        (void)comparison_init(&comparison, project, mount);
         const int result = json_object_size(field_at(comparison.volume_index, "conflicts")) > 0
                                ? confirm_conflicts(&comparison, arguments, found, error)
                                : 0;

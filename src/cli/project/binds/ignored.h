@@ -3,12 +3,21 @@
 #ifndef SHOAL_CLI_PROJECT_BINDS_IGNORED_H
 #define SHOAL_CLI_PROJECT_BINDS_IGNORED_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "src/cli/run/gitignore.h"
 
 /* `path` is absolute and without links. `*rules` starts as NULL, and the caller frees it. */
 bool ignored_has_file(const char *top, struct gitignore **rules, const char *path);
-/* Returns true if Git ignores the file `source`, or all files below that directory apart from
- * placeholders and bytecode. There must be at least one. */
-bool ignored_has_all(const char *top, const char *source);
+
+/* The files at or below a path, apart from placeholders and bytecode. */
+struct ignored_files {
+    size_t count;    /* Of those that Git ignores. */
+    uint64_t digest; /* Of their names and sizes, and of the contents of the large ones. */
+    bool has_others;
+};
+
+struct ignored_files ignored_survey(const char *top, const char *source);
 
 #endif

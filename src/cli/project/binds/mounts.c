@@ -47,7 +47,7 @@ static json_t *read_entries(const json_t *object, const char *key)
     return json_is_object(entries) ? json_incref(entries) : json_object();
 }
 
-static json_t *read_entry_at(const json_t *workload, const char *key, const char *target)
+json_t *mounts_annotation(const json_t *workload, const char *key, const char *target)
 {
     json_auto_t *entries = read_entries(compose_pod_template(workload), key);
     return json_incref(json_object_get(entries, target));
@@ -69,7 +69,7 @@ void mounts_annotate(json_t *workload, const char *key, const char *target, json
 
 static json_t *copied_volume_at(const json_t *workload, const char *target)
 {
-    json_auto_t *name = read_entry_at(workload, MODEL_ANNOTATION_COPY_FILES, target);
+    json_auto_t *name = mounts_annotation(workload, MODEL_ANNOTATION_COPY_FILES, target);
     return item_with(volumes_of(workload), "name", json_text(name));
 }
 
@@ -169,8 +169,8 @@ bool mounts_take_files(json_t *to, const json_t *from, const char *target)
 {
     json_t *mount = mounts_at(to, target);
     const json_t *mounted = mounts_volume_at(to, target), *copied = copied_volume_at(to, target);
-    json_auto_t *wants_copy = read_entry_at(from, MODEL_ANNOTATION_COPY_FILES, target);
-    json_auto_t *has_copy = read_entry_at(to, MODEL_ANNOTATION_COPY_FILES, target);
+    json_auto_t *wants_copy = mounts_annotation(from, MODEL_ANNOTATION_COPY_FILES, target);
+    json_auto_t *has_copy = mounts_annotation(to, MODEL_ANNOTATION_COPY_FILES, target);
     if (has_settings_of(mounted, mounts_volume_at(from, target)) &&
         has_settings_of(copied, copied_volume_at(from, target)) &&
         (wants_copy == NULL) == (has_copy == NULL))
@@ -186,6 +186,8 @@ bool mounts_take_files(json_t *to, const json_t *from, const char *target)
     if (wants_copy != NULL)
         mounts_annotate(to, MODEL_ANNOTATION_COPY_FILES, target, json_incref(name));
     mounts_annotate(to, MODEL_ANNOTATION_COPY_TARGETS, target,
-                    read_entry_at(from, MODEL_ANNOTATION_COPY_TARGETS, target));
+                    mounts_annotation(from, MODEL_ANNOTATION_COPY_TARGETS, target));
+    mounts_annotate(to, MOUNTS_ANNOTATION_IGNORED, target,
+                    mounts_annotation(from, MOUNTS_ANNOTATION_IGNORED, target));
     return true;
 }

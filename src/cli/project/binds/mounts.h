@@ -4,6 +4,10 @@
 
 #include <jansson.h>
 
+/* On a pod template. Maps each mount outside a PVC whose copy has files that Git ignores to
+ * [DIGEST, USER]: a digest of those files, and who has sent them. It changes only with the copy. */
+#define MOUNTS_ANNOTATION_IGNORED "compose.shoal.dev/ignored-files"
+
 /* These return borrowed values, or NULL. `workload` may be NULL. */
 json_t *mounts_list(const json_t *workload);
 json_t *mounts_at(const json_t *workload, const char *target);
@@ -24,8 +28,10 @@ bool mounts_correspond(const json_t *live, const json_t *manifest, const char *t
 /* Gives the mount at `target` in `to` the files that it has in `from`. Returns false if it had
  * them already. */
 bool mounts_take_files(json_t *to, const json_t *from, const char *target);
-/* Sets the entry for `target` in a pod annotation that maps mounts to values, or deletes it if
- * `value` is NULL. Takes ownership of `value`. */
+/* Returns a new reference to the entry for `target` in a pod annotation that maps mounts to values,
+ * or NULL. */
+json_t *mounts_annotation(const json_t *workload, const char *key, const char *target);
+/* Sets that entry, or deletes it if `value` is NULL. Takes ownership of `value`. */
 void mounts_annotate(json_t *workload, const char *key, const char *target, json_t *value);
 
 #endif
