@@ -282,8 +282,8 @@ int up_record_sender(const struct up *up, struct error *error);
 /* up_data_guard.c: fails if a path at which the `live` workload writes data would show other
  * storage. `live` may be NULL. */
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
-/* Fails if a restored revision mounts a PVC of another project that the project does not mount now.
- * `objects` is from project_list(). */
+/* Fails if a restored revision mounts a PVC of another project that the project does not mount now,
+ * or the PVC of another local directory. `objects` is from project_list(). */
 int up_check_claim_owners(const struct up *up, const json_t *objects, struct error *error);
 /* Returns true if the workload can write to storage that outlives its pods. */
 bool up_writes_data(const json_t *workload);

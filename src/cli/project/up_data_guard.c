@@ -84,9 +84,9 @@ static const char *without_ascent(const char *path)
 }
 
 /* The name of a PVC does not tell "./a/b" from "./a-b", or "../live/data" from "../test/data". */
-static int check_local_path(const json_t *pvc, const json_t *manifest, struct error *error)
+static int check_local_path(const json_t *pvc, const json_t *new_path, struct error *error)
 {
-    json_auto_t *old_path = mounts_local_path(pvc), *new_path = mounts_local_path(manifest);
+    json_auto_t *old_path = mounts_local_path(pvc, "/");
     if (old_path == NULL || new_path == NULL ||
         string_equal(without_ascent(json_text(old_path)), without_ascent(json_text(new_path))))
         return 0;
@@ -100,8 +100,9 @@ static int check_local_path(const json_t *pvc, const json_t *manifest, struct er
 
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error)
 {
+    json_auto_t *path = mounts_local_path(manifest, "/");
     if (project_kind(manifest)->owns_volume_data)
-        return check_local_path(live, manifest, error);
+        return check_local_path(live, path, error);
     const json_t *mounts = mounts_list(live);
     JSON_ARRAY_FOREACH (mount, mounts)
         if (check_mount(live, mount, manifest, error) < 0)
@@ -121,6 +122,35 @@ static json_t *claims_of(const json_t *objects)
     return names;
 }
 
+/* Returns the local directory for which a mount expects its PVC, as a new string, or NULL. The PVC
+ * of a single file needs no check, because its name has a hash of the path. */
+static json_t *expected_directory(const json_t *workload, const json_t *mount)
+{
+    json_auto_t *path = mounts_local_path(workload, field_text(mount, "mountPath"));
+    json_auto_t *suffix = json_sprintf("/%s", field_text(mount, "subPath"));
+    if (string_equal(json_text(suffix), "/"))
+        return json_incref(path);
+    return string_has_suffix(json_text(path), json_text(suffix)) &&
+                   !string_equal(json_text(suffix), "/file")
+               ? json_stringn(json_text(path),
+                              json_string_length(path) - json_string_length(suffix))
+               : NULL;
+}
+
+static int check_restored_paths(const struct up *up, const json_t *claim, struct error *error)
+{
+    JSON_ARRAY_FOREACH (workload, up->project.compose->objects)
+        JSON_ARRAY_FOREACH (mount, mounts_list(workload)) {
+            const json_t *volume = mounts_volume_at(workload, field_text(mount, "mountPath"));
+            json_auto_t *path = expected_directory(workload, mount);
+            if (string_equal(field_text(volume, "persistentVolumeClaim.claimName"),
+                             project_name(claim)) &&
+                check_local_path(claim, path, error) < 0)
+                return error_prefix(error, "nothing was changed: PVC %s", project_name(claim));
+        }
+    return 0;
+}
+
 /* A revision has only the names of its PVCs. One may have been deleted since, and its name taken.
  */
 int up_check_claim_owners(const struct up *up, const json_t *objects, struct error *error)
@@ -129,18 +159,19 @@ int up_check_claim_owners(const struct up *up, const json_t *objects, struct err
     json_auto_t *wanted = claims_of(project->compose->objects), *mounted = claims_of(objects);
     JSON_OBJECT_FOREACH (name, unused, wanted) {
         json_auto_t *claim = NULL;
-        if (json_object_get(mounted, name) != NULL)
-            continue;
         if (resource_get(project->client, &model_kind_persistentvolumeclaim,
                          project->namespace_name, name, &claim, error) < 0)
             return -1;
         const char *owner = project_label(claim, COMPOSE_LABEL_PROJECT);
-        if (owner[0] != '\0' && !string_equal(owner, project->compose->label))
+        if (json_object_get(mounted, name) == NULL && owner[0] != '\0' &&
+            !string_equal(owner, project->compose->label))
             return error_set(
                 error, ERROR_CONFLICT,
                 "nothing was changed: the revision mounts the PVC %s, which belongs to "
                 "project %s; run `shoal up` with the earlier files instead",
                 name, owner);
+        if (check_restored_paths(up, claim, error) < 0)
+            return -1;
     }
     return 0;
 }

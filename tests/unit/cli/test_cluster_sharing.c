@@ -1059,6 +1059,24 @@ START_TEST(another_directory_does_not_get_the_data_that_down_has_kept)
 }
 END_TEST
 
+/* The loop covers the whole PVC, and a directory in it. */
+START_TEST(a_rollback_does_not_get_the_data_of_another_directory)
+{
+    static const char *const projects[] = {
+        PROJECT(SERVICE("api", "volumes: ['../live/data:/data']")),
+        PROJECT(SERVICE("api", "volumes: ['../live/data/a:/a', '../live/data:/data']"))};
+    provide_volumes();
+    deploy_as_alice(projects[_i], NULL);
+    deploy_as_alice(PROJECT(SERVICE("api", "init: true")), NULL);
+    SHOAL(1, "rollback --wait=false");
+    SHOAL(1, "annotate pvc shop-dir-data compose.shoal.dev/local-paths-");
+    deploy_as_alice(PROJECT(SERVICE("api", "volumes: ['../test/data:/data']")), NULL);
+    EXPECT_MATCH(fails("rollback --wait=false"), "that of ../test/data, and ../live/data would");
+    SHOAL(1, "annotate pvc shop-dir-data compose.shoal.dev/local-paths-");
+    SHOAL(1, "rollback --wait=false");
+}
+END_TEST
+
 START_TEST(a_missing_directory_around_another_mount_is_not_emptied)
 {
     static const char compose[] = PROJECT(SERVICE("web", "volumes: ['./data:/data:ro']")
@@ -1237,6 +1255,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_restart_without_the_directory_brings_no_earlier_files_back, 0, 2);
     tcase_add_loop_test(tcase, a_missing_directory_brings_no_earlier_files_back, 0, 2);
     tcase_add_loop_test(tcase, another_directory_does_not_get_the_data_that_down_has_kept, 0, 2);
+    tcase_add_loop_test(tcase, a_rollback_does_not_get_the_data_of_another_directory, 0, 2);
     tcase_add_test(tcase, a_missing_directory_around_another_mount_is_not_emptied);
     tcase_add_loop_test(tcase, a_forged_revision_gives_a_removed_service_no_volume_of_the_host, 0,
                         2);

@@ -82,10 +82,10 @@ json_t *mounts_files_at(const json_t *workload, const char *target)
                : mounted;
 }
 
-json_t *mounts_local_path(const json_t *pvc)
+json_t *mounts_local_path(const json_t *object, const char *target)
 {
-    json_auto_t *paths = read_entries(pvc, COMPOSE_ANNOTATION_LOCAL_PATHS);
-    return json_incref(json_object_get(paths, "/"));
+    json_auto_t *paths = read_entries(object, COMPOSE_ANNOTATION_LOCAL_PATHS);
+    return json_incref(json_object_get(paths, target));
 }
 
 /* ---- Moving files between templates */

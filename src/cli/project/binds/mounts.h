@@ -15,8 +15,9 @@ json_t *mounts_volume_at(const json_t *workload, const char *target);
 /* Returns the volume from which the mount at `target` has its files, directly or as a copy. */
 json_t *mounts_files_at(const json_t *workload, const char *target);
 
-/* Returns the local path that the PVC was created for, as a new string, or NULL. */
-json_t *mounts_local_path(const json_t *pvc);
+/* Returns the local path that a workload has recorded for `target`, or a PVC for "/", as a new
+ * string, or NULL. */
+json_t *mounts_local_path(const json_t *object, const char *target);
 
 /* Returns true if the mounts of two workloads are the same directory or file of one PVC. */
 bool mounts_share_directory(const json_t *a, const char *a_target, const json_t *b,
