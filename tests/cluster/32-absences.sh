@@ -65,7 +65,7 @@ case_a_server_that_missed_a_takeover_keeps_its_writes() {
     expect_soon_match 60 "the setting" 'TEMPORARY.*m1 .* no.*m2 .* yes' _absent_status
     machine_power_off m1
     expect_soon_match 30 "the advice" 'shoal node remove m1' machine_exec m2 shoal status
-    expect_soon 30 "m1 is dead" eval '[[ $(members_not_dead m2) == 1 ]]'
+    expect_soon_equal 30 "the members that are not dead" 1 members_not_dead m2
     expect_match "the warning" "You must keep m1 off" "$(machine_exec m2 shoal node remove m1 --node-is-off)"
     expect_soon 60 "the write on the new voter" _write_note m2
 
