@@ -622,6 +622,25 @@ START_TEST(the_routes_of_a_service_may_have_different_tokens)
 }
 END_TEST
 
+/* A new route is created before its service is ready, and the revert deletes it. The loop covers a
+ * route that moves, one that is added, and a move with keys. */
+START_TEST(a_reverted_route_replaces_no_token)
+{
+    static const char *const next[] = {
+        MOVED("token: new"), TWO_ROUTES("token: new", "token: other"), MOVED("keys: team")};
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    cluster_run(10000);
+    for (int n = 1; n <= NODES; n++)
+        nodes[n].rig.host.dial.open_exposed = refuse_dial;
+    become("alice", next[_i], NULL);
+    EXPECT_HAS(fails("up --timeout 1s"), "route b.example of service llm deleted");
+    SHOAL(1, "down");
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    deploy_as_alice(next[_i], NULL);
+    expect_rejected_token(ROUTE("token: old"));
+}
+END_TEST
+
 static void replace_token_and_remove_route(void)
 {
     replace_token();
@@ -1234,6 +1253,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_waiting_command_does_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
     tcase_add_loop_test(tcase, a_moved_route_does_not_get_a_token_back, 0, 3);
+    tcase_add_loop_test(tcase, a_reverted_route_replaces_no_token, 0, 3);
     tcase_add_loop_test(tcase, a_restore_does_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, a_restore_does_not_revive_an_api_key_unless_it_is_named);
     tcase_add_test(tcase, a_restore_does_not_revive_the_token_of_a_service_account);

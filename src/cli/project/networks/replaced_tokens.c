@@ -325,3 +325,25 @@ int route_keys_prepare(const struct project *project, json_t *manifest, bool is_
     deployment_auto_t deployment = deployment_of(project, manifest, live);
     return record_token(&deployment, others, error);
 }
+
+int route_keys_retract(const struct project *project, const json_t *manifest, struct error *error)
+{
+    if (!is_protected_route(manifest))
+        return 0;
+    json_auto_t *live = json_array();
+    token_record_auto_t record = {.lines = BUF_INIT};
+    buf_auto_t line = BUF_INIT;
+    if (project_list_kind(project, project_kind(manifest), live, error) < 0 ||
+        project_list_kind(project, &model_kind_secret, live, error) < 0 ||
+        read_record(&record, project, SCOPE_SERVICE, manifest, error) < 0)
+        return -1;
+    append_words(&line, SCOPE_SERVICE, manifest, live, live);
+    JSON_ARRAY_FOREACH (route, live) {
+        buf_auto_t word = BUF_INIT;
+        append_word(&word, route, live);
+        if (string_equal(project_label(route, "app"), project_label(manifest, "app")) &&
+            token_record_is_replaced(&record, buf_text(&word)))
+            return token_record_retract(&record, project, buf_text(&line), error);
+    }
+    return 0;
+}

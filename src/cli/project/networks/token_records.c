@@ -71,6 +71,24 @@ int token_record_add(struct token_record *record, const struct project *project,
                : 0;
 }
 
+int token_record_retract(struct token_record *record, const struct project *project,
+                         const char *line, struct error *error)
+{
+    buf_auto_t lines = record->lines, kept = BUF_INIT;
+    const char *last = strrchr(buf_text(&lines), '\n');
+    ASSERT(last != NULL);
+    record->lines = BUF_INIT;
+    buf_append(&record->lines, lines.data, (size_t)(last - buf_text(&lines)));
+    for (const char *start = last + 1, *end; (end = strchr(start, ' ')) != NULL; start = end + 1) {
+        buf_auto_t word = BUF_INIT;
+        buf_append(&word, start, (size_t)(end + 1 - start));
+        if (strstr(buf_text(&record->lines), buf_text(&word)) != NULL)
+            buf_append_text(&kept, buf_text(&word));
+    }
+    buf_append_text(&kept, line);
+    return token_record_add(record, project, buf_text(&kept), error);
+}
+
 bool token_record_lacks_any(const struct token_record *record, const char *line)
 {
     bool lacks = false;

@@ -34,6 +34,10 @@ int token_record_read(struct token_record *record, const struct project *project
 /* Fails if another user has changed the record since it was read. Call it only once. */
 int token_record_add(struct token_record *record, const struct project *project, const char *line,
                      struct error *error);
+/* Does the same instead of the last line, which must not be the only one. The new line keeps those
+ * of its words that earlier lines have, because they would otherwise count as replaced. */
+int token_record_retract(struct token_record *record, const struct project *project,
+                         const char *line, struct error *error);
 
 /* Returns true if the line has a token that the record has never had. */
 bool token_record_lacks_any(const struct token_record *record, const char *line);
