@@ -32,9 +32,11 @@ export async function drain(report, node, movesVolumes) {
   await waitFor(report, () => pendingReplica(name));
 }
 
+// A reinstalled node has had several identities with one name, so this sends the ID of the one that is shown.
 export async function remove(node) {
-  const { details } = await request(`${objectPath(node)}?dryRun=All&keepVolumes=true`, { method: 'DELETE' });
+  const path = objectPath({ ...node, metadata: { name: node.metadata.uid } });
+  const { details } = await request(`${path}?dryRun=All&keepVolumes=true`, { method: 'DELETE' });
   const stranded = (details.causes ?? []).map(({ message }) => message);
   ask(stranded, `Remove ${node.metadata.name} from the cluster?`);
-  await request(`${objectPath(node)}?keepVolumes=${stranded.length > 0}`, { method: 'DELETE' });
+  await request(`${path}?keepVolumes=${stranded.length > 0}`, { method: 'DELETE' });
 }
