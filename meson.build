@@ -1,5 +1,5 @@
 project('shoal', 'c',
-  version: '0.5.0-dev',
+  version: '0.5.0',
   license: 'MIT',
   meson_version: '>=1.0.0',
   # c2x is C23. The Meson of Debian 12 knows only that name.
