@@ -92,6 +92,7 @@ _expect_restorable() {
 
 case_an_offsite_backup_of_0_3_0_restores() { _expect_restorable 0.3.0; }
 case_an_offsite_backup_of_0_4_0_restores() { _expect_restorable 0.4.0; }
+case_an_offsite_backup_of_0_5_0_restores() { _expect_restorable 0.5.0; }
 
 # _expect_readable ARCHIVE: the node has no peer and no registry, so nothing can replace what it fails to read.
 _expect_readable() {
