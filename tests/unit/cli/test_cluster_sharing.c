@@ -469,6 +469,31 @@ START_TEST(an_ignored_model_among_tracked_files_is_replaced_only_with_consent)
 }
 END_TEST
 
+START_TEST(a_small_ignored_file_among_tracked_ones_is_replaced_only_with_consent)
+{
+    static const char compose[] = PROJECT(SERVICE("api", "volumes: ['./app:/app:ro']"));
+    for (int i = 0; i < 2; i++) {
+        become(i == 0 ? "bob" : "alice", compose, NULL);
+        ck_assert_int_eq(mkdir("app", 0755), 0);
+        write_file(".gitignore", "key\n");
+        write_file("app/code", "same");
+        write_file("app/key", i == 0 ? "test" : "live");
+    }
+    SHOAL(1, UP);
+    write_file("app/code", "next");
+    SHOAL(1, UP);
+    become("bob", compose, NULL);
+    EXPECT_MATCH(fails(UP), "replaces .* admin/alice has sent: ./app\n.*--yes");
+    write_file("app/key", "live");
+    SHOAL(1, UP);
+    write_file("app/key", "test");
+    EXPECT_HAS(fails(UP), "admin/alice has sent");
+    SHOAL(1, UP " --yes");
+    write_file("app/key", "mine");
+    SHOAL(1, UP);
+}
+END_TEST
+
 /* ---- Tokens */
 
 #define ROUTE(access)                                                                              \
@@ -1248,6 +1273,7 @@ int main(void)
     tcase_add_test(tcase, an_ignored_model_replaces_that_of_another_user_only_with_consent);
     tcase_add_loop_test(tcase, an_ignored_model_among_tracked_files_is_replaced_only_with_consent,
                         0, 4);
+    tcase_add_test(tcase, a_small_ignored_file_among_tracked_ones_is_replaced_only_with_consent);
     tcase_add_loop_test(tcase, old_files_do_not_revive_a_token, 0, 2);
     tcase_add_loop_test(tcase, a_failed_up_replaces_no_token, 0, 2);
     tcase_add_loop_test(tcase, a_waiting_command_does_not_revive_a_token, 0, 2);

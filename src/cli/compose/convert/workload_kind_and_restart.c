@@ -245,25 +245,31 @@ static void finish_server(struct service *service, const struct model_path *path
     put(service->workload, "strategy", json_pack("{s:s}", "type", "Recreate"));
 }
 
-/* Makes the pod template change with the contents of its ConfigMaps and Secrets. Users who cannot
- * read the Secrets can read the result, so it is a password hash. */
-static void add_checksum(struct service *service)
+json_t *compose_password_hash(const char *project, const char *service, const json_t *value)
 {
     uint8_t salt[crypto_pwhash_SALTBYTES], hash[crypto_pwhash_BYTES_MIN];
     char text[2 * CHECKSUM_BYTES + 1];
     buf_auto_t input = BUF_INIT;
-    buf_printf(&input, "%s/%s", service->conversion->project->name, service->name);
+    buf_printf(&input, "%s/%s", project, service);
     ASSERT(sodium_init() >= 0);
     crypto_generichash(salt, sizeof(salt), input.data, input.size_bytes, NULL, 0);
-    size_t size_bytes = json_dumpb(service->inputs, NULL, 0, JSON_SORT_KEYS);
+    size_t size_bytes = json_dumpb(value, NULL, 0, JSON_SORT_KEYS);
     char *contents = mem_alloc(size_bytes, 1);
-    (void)json_dumpb(service->inputs, contents, size_bytes, JSON_SORT_KEYS);
+    (void)json_dumpb(value, contents, size_bytes, JSON_SORT_KEYS);
     int result = crypto_pwhash(hash, sizeof(hash), contents, size_bytes, salt, 2,
                                CHECKSUM_MEMORY_BYTES, crypto_pwhash_ALG_ARGON2ID13);
     ASSERT(result == 0); /* Hashing fails only if memory runs out. */
     mem_free(contents);
     hex_encode(hash, CHECKSUM_BYTES, text);
-    put(service->pod_annotations, COMPOSE_ANNOTATION_CHECKSUM, json_string(text));
+    return json_string(text);
+}
+
+/* Makes the pod template change with the contents of its ConfigMaps and Secrets. Users who cannot
+ * read the Secrets can read the result, so it is a password hash. */
+static void add_checksum(struct service *service)
+{
+    put(service->pod_annotations, COMPOSE_ANNOTATION_CHECKSUM,
+        compose_password_hash(service->conversion->project->name, service->name, service->inputs));
 }
 
 static void emit_workload(struct service *service, const struct model_path *path)

@@ -65,6 +65,14 @@ static bool protect_files(const struct up *up, const struct up_service *service,
     return true;
 }
 
+/* Returns a new string. Viewers can read it, and must not be able to guess a small secret. */
+static json_t *public_digest(const struct up *up, const struct up_service *service,
+                             const struct ignored_files *files)
+{
+    json_auto_t *value = json_pack("[I]", (json_int_t)files->digest);
+    return compose_password_hash(up->project.compose->name, service->compose->name, value);
+}
+
 /* `last` has another copy at `target` than the manifest, or is NULL. */
 static int review_change(struct up *up, const struct up_service *service, const char *target,
                          const json_t *last, struct error *error)
@@ -75,9 +83,9 @@ static int review_change(struct up *up, const struct up_service *service, const 
     const struct ignored_files files =
         ignored_survey(project->compose->directory, field_text(entry, "source"));
     json_auto_t *record = mounts_annotation(last, MOUNTS_ANNOTATION_IGNORED, target);
-    json_auto_t *digest = json_sprintf("%016llx", (unsigned long long)files.digest);
+    json_auto_t *digest = files.count > 0 ? public_digest(up, service, &files) : NULL;
     const char *author = json_text(json_array_get(record, 1));
-    /* Without other files, the change is one of the ignored ones even if the digest misses it. */
+    /* Without other files, the change is one of the ignored ones, for example of their modes. */
     if (files.has_others && json_equal(digest, json_array_get(record, 0))) {
         mounts_annotate(manifest, MOUNTS_ANNOTATION_IGNORED, target, json_incref(record));
         return 0;

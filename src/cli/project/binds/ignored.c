@@ -16,9 +16,6 @@
 #include "src/cli/download/partial.h"
 #include "src/cli/run/result_merge.h"
 
-/* A digest is stored where viewers can read it, and must not let them guess a small secret. */
-#define IGNORED_COMPARED_BYTES_MIN (64 << 10)
-
 bool ignored_has_file(const char *top, struct gitignore **rules, const char *path)
 {
     MEM_AUTO char *real = realpath(top, NULL);
@@ -46,11 +43,9 @@ static bool is_ignored(const struct walk *walk, const char *path, bool is_direct
 static void add_ignored(struct walk *walk, const char *path, const struct stat *status)
 {
     json_auto_t *versions = json_object();
-    if (status->st_size >= IGNORED_COMPARED_BYTES_MIN) {
-        MEM_AUTO char *directory = path_directory(path);
-        fd_auto_t fd = directory_open_path(directory);
-        (void)results_record_sent(versions, fd, path_last_name(path), false, &ERROR_INIT);
-    }
+    MEM_AUTO char *directory = path_directory(path);
+    fd_auto_t fd = directory_open_path(directory);
+    (void)results_record_sent(versions, fd, path_last_name(path), false, &ERROR_INIT);
     const char *checksum = field_text(json_object_get(versions, path_last_name(path)), "checksum");
     /* A sum does not depend on the order of the entries. */
     walk->files.digest += hash64_string(

@@ -14,7 +14,7 @@ bool ignored_has_file(const char *top, struct gitignore **rules, const char *pat
 /* The files at or below a path, apart from placeholders and bytecode. */
 struct ignored_files {
     size_t count;    /* Of those that Git ignores. */
-    uint64_t digest; /* Of their names and sizes, and of the contents of the large ones. */
+    uint64_t digest; /* Of their names and contents, which may be secret. Do not store it. */
     bool has_others;
 };
 

@@ -200,4 +200,7 @@ json_t *compose_snapshot_key(const json_t *object);
  * has no model, directory or builds. Other users may have written the snapshot. */
 struct compose_project *compose_project_restore(const char *label, const json_t *snapshot);
 
+/* Returns a new string for a pod template: a slow hash of an array or object that has secrets. */
+json_t *compose_password_hash(const char *project, const char *service, const json_t *value);
+
 #endif
