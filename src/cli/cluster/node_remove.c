@@ -263,6 +263,13 @@ static int require_silence(const struct removal *removal, const char *name, cons
             *error = failure;
             return -1;
         }
+        if (failure.code == ERROR_NOT_FOUND) {
+            fprintf(removal->cli->io.err,
+                    "Warning: this agent is too old to check, so it is unknown whether any node "
+                    "still receives packets from %s.\n",
+                    name);
+            return 0;
+        }
         const json_t *hearer = json_array_get(field_at(response, "heardBy"), 0);
         const json_t *not_checked = field_at(response, "notChecked");
         const bool is_last = client_now_ms(removal->client) >= until_ms;

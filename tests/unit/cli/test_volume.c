@@ -485,7 +485,8 @@ START_TEST(a_takeover_needs_every_name_even_if_it_is_no_node)
         RESPONSE(REMOVAL("m2", "false", "true"), "{}")};
     expect_run(FAKE_RUN(one, "node", "remove", "m2", "--node-is-off"), 1, "",
                "`shoal node remove m2 m4`");
-    expect_run(FAKE_RUN(both, "node", "remove", "m2", "m4", "--node-is-off"), 0, "only voter", "");
+    expect_run(FAKE_RUN(both, "node", "remove", "m2", "m4", "--node-is-off"), 0, "only voter",
+               "unknown whether any node still receives packets from m4");
 }
 END_TEST
 
