@@ -107,8 +107,29 @@ static int remove_claim(const struct old_runs *runs, const json_t *pvc, bool is_
     }
 }
 
+/* Another run may have taken the name since the caller last saw it free. */
+static int check_job_is_deleted(const struct old_runs *runs, const char *name, struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    json_auto_t *job = NULL;
+    if (resource_get(runs->client, &model_kind_job, runs->namespace_name, name, &job, &failure) <
+        0) {
+        if (failure.code == ERROR_NOT_FOUND)
+            return 0;
+        *error = failure;
+        return -1;
+    }
+    return field_at(job, "metadata.deletionTimestamp") != NULL
+               ? 0
+               : error_set(error, ERROR_EXISTS, "another run now has the name %s and its workspace",
+                           name);
+}
+
 static int fail_kept(const struct old_runs *runs, const json_t *pvc, struct error *error)
 {
+    if (is_workspace(pvc) &&
+        check_job_is_deleted(runs, metadata_text(pvc, "labels", "job-name"), error) < 0)
+        return -1;
     return error_set(error, ERROR_EXISTS,
                      "a deleted run has left its workspace, whose files may not have come back; "
                      "copy it with `%s pvc/%s:/ ../%s`, and delete it with `%s pvc %s`",

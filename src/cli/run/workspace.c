@@ -118,7 +118,7 @@ static json_t *hash_listing(const json_t *listing)
     return json_sprintf("%016" PRIx64, sum);
 }
 
-/* A home directory gets no results, so they go to a new one. */
+/* A home or system directory gets no results, so they go to a new one. */
 const char *workspace_fetch_command(const struct workspace *workspace)
 {
     const char *name = field_text(workspace->job, "metadata.name");

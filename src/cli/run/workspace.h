@@ -20,7 +20,7 @@ struct workspace {
     json_t *fetched; /* An object in which workspace_fetch() notes what each PVC had. */
 };
 
-/* Fails for the user's home directory and its parents. */
+/* Fails for a home directory, a system directory such as /etc, and their parents. */
 int workspace_check_directory(const struct cli *cli, const char *directory, struct error *error);
 /* Uploads a file, or a directory without what Git ignores and --include does not name. Appends the
  * reference for an image volume, and fills `sent` unless that is NULL. */

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -49,6 +50,23 @@ static bool is_within(const char *path, const char *directory)
            (string_equal(directory, "/") || strcspn(path + strlen(directory), "/") == 0);
 }
 
+/* These have the host's credentials, or files that root runs or obeys. Other subdirectories of
+ * them, such as /etc/app, can be projects. */
+static bool has_system_directory(const char *directory)
+{
+    static const char *const paths[] = {"/boot",          "/etc",      "/etc/cron.d",
+                                        "/etc/shoal",     "/etc/ssh",  "/etc/systemd/system",
+                                        "/run",           "/usr/bin",  "/usr/lib",
+                                        "/usr/local/bin", "/usr/sbin", "/var/lib/shoal",
+                                        "/var/lib",       "/var/spool"};
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++) {
+        MEM_AUTO char *real = realpath(paths[i], NULL);
+        if (real != NULL && is_within(real, directory))
+            return true;
+    }
+    return false;
+}
+
 int workspace_check_directory(const struct cli *cli, const char *directory, struct error *error)
 {
     json_auto_t *homes = homes_list(cli->io.environment("HOME"));
@@ -59,6 +77,11 @@ int workspace_check_directory(const struct cli *cli, const char *directory, stru
                              "%s is or contains a home directory, which has private keys and "
                              "settings; use a project's directory",
                              real);
+    if (real != NULL && has_system_directory(real))
+        return error_set(error, ERROR_INVALID,
+                         "%s is or contains a system directory, which has the host's credentials "
+                         "or programs; use a project's directory",
+                         real);
     return 0;
 }
 

@@ -83,6 +83,8 @@ static const char *const mistakes[][3] = {
     {"--volume=/dev/null:/a", "i", "cannot be sent"},
     {"--volume=.:/a:ro", "i", "home directory"},
     {"--volume=/root:/a:ro", "i", "home directory"}, /* Although HOME is another. */
+    {"--volume=/etc:/a", "i", "system directory"},
+    {"--volume=/usr/lib/.:/a:ro", "i", "system directory"},
     {"--include=a", "i", "needs a directory"},
     {"--network=a", "i", "--name NAME"},
     {"--image=i", "true", "is not sent"},
@@ -289,8 +291,10 @@ START_TEST(a_signal_ends_the_wait_for_an_earlier_workspace)
         {.status = 409, .body = "{\"reason\":\"AlreadyExists\"}", .interrupts = true},
         {.status = 200, .body = bodies[_i][0]},
         {.status = 200, .body = bodies[_i][1]},
+        NO_JOB,
     };
-    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    struct fake_run run = fake_run_list(script, ARRAY_LENGTH(script) - (_i == 0),
+                                        (const char *const[]){"run", "--name=t", "i", NULL});
     ck_assert_int_eq(run.code, 130);
     fake_run_fini(&run);
 }
@@ -431,6 +435,29 @@ START_TEST(a_run_that_loses_its_name_leaves_the_workspace_to_the_winner)
 }
 END_TEST
 
+/* The other run has started after this one's dry run. */
+START_TEST(only_the_workspace_of_a_deleted_run_is_offered_for_deletion)
+{
+    static const struct fake_exchange jobs[] = {
+        NO_JOB,
+        {.status = 200, .body = "{\"metadata\":{\"deletionTimestamp\":\"\"}}"},
+        {.status = 200, .body = JOB},
+        {.status = 403}};
+    const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        ALREADY_EXISTS,
+        {.status = 200, .body = OLD_WORKSPACE("\"labels\":{\"job-name\":\"t\"}")},
+        {.status = 200, .body = POD("Succeeded")},
+        {.status = 200, .body = FILE_LISTED("model", "1")},
+        jobs[_i]};
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    ck_assert_int_eq(run.code, 125);
+    ck_assert_int_eq(strstr(run.err, "pvc workspace-t-0") != NULL, _i < 2);
+    fake_run_fini(&run);
+}
+END_TEST
+
 /* A second signal also leaves the outcome of a request unknown. */
 START_TEST(a_secret_that_may_have_been_created_is_deleted)
 {
@@ -492,6 +519,7 @@ int main(void)
     tcase_add_test(tcase, a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back);
     tcase_add_test(tcase, a_name_is_not_taken_from_another_user);
     tcase_add_loop_test(tcase, a_run_that_loses_its_name_leaves_the_workspace_to_the_winner, 0, 2);
+    tcase_add_loop_test(tcase, only_the_workspace_of_a_deleted_run_is_offered_for_deletion, 0, 4);
     tcase_add_test(tcase, a_secret_that_may_have_been_created_is_deleted);
     tcase_add_test(tcase, a_signal_ends_the_removal_of_earlier_runs);
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
