@@ -211,9 +211,6 @@ static int carry_out(const struct reversal *reversal, struct error *error)
             mark_failed_template(&up.project, service);
     }
     int result = up_replace_objects(&up, reversal->current, reversal->added, error);
-    JSON_ARRAY_FOREACH (object, reversal->added)
-        if (result == 0)
-            result = route_keys_retract(&up.project, object, error);
     up_fini(&up);
     return result;
 }

@@ -401,6 +401,18 @@ static int check_tokens(const struct up *up, const json_t *objects, struct error
     return 0;
 }
 
+static int record_tokens(const struct up *up, const json_t *objects, const json_t *orphans,
+                         struct error *error)
+{
+    json_auto_t *applied = json_array();
+    JSON_ARRAY_FOREACH (manifest, up->project.compose->objects)
+        if (up_is_selected(up, manifest))
+            json_array_append(applied, manifest);
+    return route_keys_finish(&up->project, applied, objects, orphans, error) < 0
+               ? error_prefix(error, "the project is deployed")
+               : 0;
+}
+
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
               struct error *error)
 {
@@ -428,7 +440,7 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
         return -1;
     }
     report_unawaited(up);
-    result = check_excused(up, error);
+    result = record_tokens(up, objects, orphans, error) < 0 ? -1 : check_excused(up, error);
     const char *outcome = up->waits && result == 0 ? HISTORY_COMPLETE : HISTORY_UNVERIFIED;
     finish_revision(up, revisions, is_proven ? outcome : HISTORY_PENDING);
     return result;

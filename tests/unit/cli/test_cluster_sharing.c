@@ -666,6 +666,88 @@ START_TEST(a_reverted_route_replaces_no_token)
 }
 END_TEST
 
+#define RENAMED(access)                                                                            \
+    PROJECT(SERVICE("chat",                                                                        \
+                    "x-shoal: {ingress: {host: b.example, port: 80, tls: false, " access "}}"))
+
+/* The loop covers `down`, and a deployment without the route. */
+START_TEST(a_route_that_returns_elsewhere_replaces_its_token)
+{
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    if (_i == 0)
+        SHOAL(1, "down");
+    else
+        deploy_as_alice(PROJECT(SERVICE("llm", "init: true")), NULL);
+    deploy_as_alice(MOVED("token: new"), NULL);
+    expect_rejected_token(ROUTE("token: old"));
+}
+END_TEST
+
+static void fail_without_revert(const char *compose)
+{
+    for (int n = 1; n <= NODES; n++)
+        nodes[n].rig.host.dial.open_exposed = refuse_dial;
+    become("alice", compose, NULL);
+    fails("up --timeout 1s --keep-failed");
+}
+
+/* The loop covers a route that moves, and one that is added. */
+START_TEST(a_route_of_a_failed_up_replaces_no_token)
+{
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    fail_without_revert(_i == 0 ? MOVED("token: new") : TWO_ROUTES("token: new", "token: other"));
+    SHOAL(1, "down");
+    deploy_as_alice(ROUTE("token: old"), NULL);
+}
+END_TEST
+
+/* The loop covers the same token in the second attempt, and another one. */
+START_TEST(the_second_attempt_of_a_move_replaces_the_token)
+{
+    deploy_as_alice(ROUTE("token: first"), NULL);
+    fail_without_revert(MOVED("token: old"));
+    deploy_as_alice(_i == 0 ? MOVED("token: old") : RENAMED("token: new"), NULL);
+    expect_rejected_token(ROUTE("token: first"));
+    if (_i == 1)
+        expect_rejected_token(ROUTE("token: old"));
+}
+END_TEST
+
+/* The loop covers two deployments, and one. */
+START_TEST(a_new_token_of_one_route_does_not_replace_that_of_a_removed_one)
+{
+    deploy_as_alice(TWO_ROUTES("token: old", "token: two"), NULL);
+    if (_i == 0)
+        deploy_as_alice(ROUTE("token: old"), NULL);
+    deploy_as_alice(ROUTE("token: new"), NULL);
+    SHOAL(1, "rollback --wait=false --to-revision 1");
+    ck_assert_str_eq(SHOAL(1, "get ingresses -o jsonpath={.items[*].spec.rules[0].host}"),
+                     "a.example b.example");
+    expect_rejected_token(TWO_ROUTES("token: old", "token: two"));
+}
+END_TEST
+
+#define SITE(name, token)                                                                          \
+    SERVICE(name, "x-shoal: {ingress: {host: " name                                                \
+                  ".example, port: 80, tls: false, token: " token "}}")
+
+START_TEST(a_service_keeps_its_token_while_others_change)
+{
+    static const char list[] = "get secrets -o jsonpath={.items[*].data.hashes}";
+    deploy_as_alice(PROJECT(SITE("a", "shared") SITE("b", "shared") SITE("c", "own")), NULL);
+    become("alice", PROJECT(SITE("a", "new") SITE("b", "shared") SITE("c", "own")), NULL);
+    SHOAL(1, UP " a");
+    deploy_as_alice(PROJECT(SITE("a", "new") SITE("b", "shared")), NULL);
+    deploy_as_alice(PROJECT(SITE("a", "new") SITE("b", "shared") SITE("d", "more")), NULL);
+    SHOAL(1, "down");
+    deploy_as_alice(PROJECT(SITE("a", "new") SITE("b", "shared") SITE("c", "own")), NULL);
+    MEM_AUTO char *before = mem_strdup(SHOAL(1, list));
+    SHOAL(1, UP " b");
+    SHOAL(1, UP);
+    ck_assert_str_eq(SHOAL(1, list), before);
+}
+END_TEST
+
 static void replace_token_and_remove_route(void)
 {
     replace_token();
@@ -778,6 +860,20 @@ START_TEST(a_restore_does_not_revive_a_token)
 }
 END_TEST
 
+/* The loop replaces the token with the move, after it, and with keys. */
+START_TEST(a_renamed_and_moved_service_does_not_get_a_token_back)
+{
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    save_secrets_and_routes();
+    if (_i == 1)
+        deploy_as_alice(RENAMED("token: old"), NULL);
+    deploy_as_alice(_i < 2 ? RENAMED("token: new") : RENAMED("keys: team"), NULL);
+    expect_rejected_token(ROUTE("token: old"));
+    EXPECT_HAS(fails("rollback --wait=false --to-revision 1"), "has been replaced");
+    EXPECT_HAS(shoal_exits(3, 1, NULL, "restore file -n default"), "has been replaced");
+}
+END_TEST
+
 START_TEST(a_restore_does_not_revive_an_api_key_unless_it_is_named)
 {
     SHOAL(1, "access key team --add ann");
@@ -789,6 +885,10 @@ START_TEST(a_restore_does_not_revive_an_api_key_unless_it_is_named)
     ck_assert_str_eq(SHOAL(1, "access key team"), "bob\n");
     EXPECT_MATCH(SHOAL(1, "restore file secret/team.ann"),
                  "restored: .* run: shoal access key team --revoke ann -n default");
+    SHOAL(1, "access key team --revoke ann");
+    SHOAL(1, "access key team --add ann");
+    EXPECT_MATCH(shoal_exits(3, 1, NULL, "restore file -n default --overwrite"),
+                 "team.ann in default skipped: the API key has been replaced");
 }
 END_TEST
 
@@ -1280,6 +1380,13 @@ int main(void)
     tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
     tcase_add_loop_test(tcase, a_moved_route_does_not_get_a_token_back, 0, 3);
     tcase_add_loop_test(tcase, a_reverted_route_replaces_no_token, 0, 3);
+    tcase_add_loop_test(tcase, a_renamed_and_moved_service_does_not_get_a_token_back, 0, 3);
+    tcase_add_loop_test(tcase, a_route_that_returns_elsewhere_replaces_its_token, 0, 2);
+    tcase_add_loop_test(tcase, a_route_of_a_failed_up_replaces_no_token, 0, 2);
+    tcase_add_loop_test(tcase, the_second_attempt_of_a_move_replaces_the_token, 0, 2);
+    tcase_add_loop_test(tcase, a_new_token_of_one_route_does_not_replace_that_of_a_removed_one, 0,
+                        2);
+    tcase_add_test(tcase, a_service_keeps_its_token_while_others_change);
     tcase_add_loop_test(tcase, a_restore_does_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, a_restore_does_not_revive_an_api_key_unless_it_is_named);
     tcase_add_test(tcase, a_restore_does_not_revive_the_token_of_a_service_account);

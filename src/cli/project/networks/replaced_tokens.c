@@ -1,5 +1,6 @@
 #include "src/cli/project/networks/replaced_tokens.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -97,8 +98,9 @@ bool route_keys_has_token(const json_t *manifest)
 
 /* ---- The tokens that a route has had */
 
-/* Each host and path has a record, and so does each service, whose routes may move. */
-enum scope { SCOPE_URL, SCOPE_SERVICE, SCOPES_COUNT };
+/* Each host and path has a record, and so does each project, whose routes may move. The last line
+ * of the latter has an entry, "SERVICE:URL:WORD ", for each route whose token is still allowed. */
+enum scope { SCOPE_URL, SCOPE_PROJECT, SCOPES_COUNT };
 
 /* Appends nothing unless the route has keys, or a token whose Secret is among the `objects`. */
 static void append_word(struct buf *line, const json_t *route, const json_t *objects)
@@ -113,29 +115,73 @@ static void append_word(struct buf *line, const json_t *route, const json_t *obj
     token_record_append_word(line, field_text(project_find(objects, secret), "data.auth"));
 }
 
-/* Appends the words of the `routes` that share a record with `manifest`. Of the models of an
- * endpoint, only the manifest's own counts. */
-static void append_words(struct buf *line, enum scope scope, const json_t *manifest,
-                         const json_t *routes, const json_t *objects)
+static void append_url_hash(struct buf *out, const json_t *route)
 {
-    if (scope == SCOPE_URL) {
-        append_word(line, find_protected(routes, manifest), objects);
+    if (rule_of(route) == NULL)
         return;
-    }
-    JSON_ARRAY_FOREACH (route, routes)
-        if (string_equal(project_label(route, "app"), project_label(manifest, "app")))
-            append_word(line, route, objects);
+    buf_auto_t url = BUF_INIT;
+    buf_printf(&url, "%s%s", field_text(rule_of(route), "host"), path_of(rule_of(route)));
+    token_record_append_hash(out, buf_text(&url));
+}
+
+/* Leaves out a route that only keeps a replaced token, or that would have no word. */
+static void append_entry(struct buf *line, const struct token_record *record, const json_t *route,
+                         const json_t *objects)
+{
+    buf_auto_t word = BUF_INIT;
+    if (is_protected_route(route))
+        append_word(&word, route, objects);
+    if (word.size_bytes == 0 || token_record_is_replaced(record, buf_text(&word)))
+        return;
+    token_record_append_hash(line, project_label(route, "app"));
+    buf_append_byte(line, ':');
+    append_url_hash(line, route);
+    buf_printf(line, ":%s", buf_text(&word));
+}
+
+struct entry {
+    char service[33], url[33], word[34];
+    char route[68]; /* "URL:WORD ". */
+};
+
+static bool next_entry(const char **line, struct entry *ret_entry)
+{
+    char word[33];
+    int length = 0;
+    if (sscanf(*line, "%32[^:]:%32[^:]:%32s %n", ret_entry->service, ret_entry->url, word,
+               &length) != 3)
+        return false;
+    TEXT_FORMAT(ret_entry->word, "%s ", word);
+    TEXT_FORMAT(ret_entry->route, "%s:%s ", ret_entry->url, word);
+    *line += length;
+    return true;
+}
+
+static void copy_entry(struct buf *line, const struct entry *entry)
+{
+    buf_printf(line, "%s:%s", entry->service, entry->route);
+}
+
+static bool has_part(const struct buf *text, const char *part)
+{
+    return strstr(buf_text(text), part) != NULL;
+}
+
+static bool has_any_token(const json_t *objects)
+{
+    JSON_ARRAY_FOREACH (object, objects)
+        if (route_keys_has_token(object))
+            return true;
+    return false;
 }
 
 static void append_record_name(struct buf *name, enum scope scope, const json_t *route)
 {
-    buf_auto_t subject = BUF_INIT;
+    buf_append_text(name, TOKEN_RECORD_PREFIX);
     if (scope == SCOPE_URL)
-        buf_printf(&subject, "%s%s", field_text(rule_of(route), "host"), path_of(rule_of(route)));
+        append_url_hash(name, route);
     else
-        buf_printf(&subject, "%s %s", project_label(route, COMPOSE_LABEL_PROJECT),
-                   project_label(route, "app"));
-    token_record_append_name(name, buf_text(&subject));
+        token_record_append_hash(name, project_label(route, COMPOSE_LABEL_PROJECT));
 }
 
 static int read_record(struct token_record *record, const struct project *project, enum scope scope,
@@ -215,15 +261,23 @@ int route_keys_check(const struct project *project, const json_t *manifest, cons
         return 0;
     deployment_auto_t deployment = deployment_of(project, manifest, objects);
     const char *word = buf_text(&deployment.word);
+    buf_auto_t live = BUF_INIT;
+    append_word(&live, find_protected(objects, manifest), objects);
     for (enum scope scope = 0; scope < SCOPES_COUNT; scope++) {
         token_record_auto_t record = {.lines = BUF_INIT};
-        buf_auto_t live = BUF_INIT;
-        append_words(&live, scope, manifest, objects, objects);
-        if (read_record(&record, project, scope, manifest, error) < 0 ||
-            (token_record_lacks_any(&record, buf_text(&live)) &&
-             token_record_add(&record, project, buf_text(&live), error) < 0))
+        buf_auto_t missing = BUF_INIT;
+        if (read_record(&record, project, scope, manifest, error) < 0)
             return -1;
-        if (token_record_is_replaced(&record, word) && strstr(buf_text(&live), word) == NULL)
+        if (scope == SCOPE_URL && route_keys_has_token(find_protected(objects, manifest)) &&
+            !token_record_has(&record, buf_text(&live)))
+            buf_append_text(&missing, buf_text(&live));
+        if (scope == SCOPE_PROJECT && record.lines.size_bytes == 0 && has_any_token(objects))
+            JSON_ARRAY_FOREACH (route, objects)
+                append_entry(&missing, &record, route, objects);
+        if (missing.size_bytes > 0 &&
+            token_record_add(&record, project, buf_text(&missing), error) < 0)
+            return -1;
+        if (token_record_is_replaced(&record, word) && !string_equal(buf_text(&live), word))
             return reject(project, manifest, error);
     }
     return 0;
@@ -280,31 +334,54 @@ static void find_other_models(const struct deployment *deployment, json_t *other
     }
 }
 
+/* Does not wait for route_keys_finish(), because a live route keeps its new token even if the
+ * deployment fails. A token that the project still wants elsewhere is not replaced. */
+static int replace_entry(const struct deployment *deployment, struct error *error)
+{
+    const json_t *manifest = deployment->manifest;
+    token_record_auto_t record = {.lines = BUF_INIT};
+    buf_auto_t url = BUF_INIT, wanted = BUF_INIT, dropped = BUF_INIT, line = BUF_INIT;
+    struct entry entry;
+    if (find_protected(deployment->live, manifest) == NULL || deployment->word.size_bytes == 0)
+        return 0;
+    if (read_record(&record, deployment->project, SCOPE_PROJECT, manifest, error) < 0)
+        return -1;
+    if (token_record_is_replaced(&record, buf_text(&deployment->word)))
+        return 0;
+    append_url_hash(&url, manifest);
+    JSON_ARRAY_FOREACH (route, deployment->project->compose->objects)
+        append_word(&wanted, route, deployment->objects);
+    for (const char *last = token_record_last_line(&record); next_entry(&last, &entry);)
+        if (has_part(&url, entry.url) && !has_part(&wanted, entry.word))
+            buf_append_text(&dropped, entry.word);
+        else
+            copy_entry(&line, &entry);
+    if (dropped.size_bytes > 0)
+        append_entry(&line, &record, manifest, deployment->objects);
+    return token_record_rewrite(&record, deployment->project, buf_text(&dropped), buf_text(&line),
+                                error);
+}
+
 /* Both records are checked first, so that a token that one of them rejects replaces nothing. */
 static int record_token(const struct deployment *deployment, json_t *others, struct error *error)
 {
     const struct project *project = deployment->project;
     const json_t *manifest = deployment->manifest;
     const char *word = buf_text(&deployment->word);
-    if (route_keys_check(project, manifest, deployment->live, error) < 0)
+    token_record_auto_t record = {.lines = BUF_INIT};
+    if (route_keys_check(project, manifest, deployment->live, error) < 0 ||
+        read_record(&record, project, SCOPE_URL, manifest, error) < 0)
         return -1;
-    for (enum scope scope = 0; scope < SCOPES_COUNT; scope++) {
-        token_record_auto_t record = {.lines = BUF_INIT};
-        buf_auto_t line = BUF_INIT;
-        if (read_record(&record, project, scope, manifest, error) < 0)
-            return -1;
-        if (token_record_is_replaced(&record, word))
-            continue; /* The route only keeps what it has. */
-        append_words(&line, scope, manifest, project->compose->objects, deployment->objects);
-        /* A route that has only ever had keys needs no record. */
-        if (!token_record_is_latest(&record, word) &&
-            (record.lines.size_bytes > 0 || route_keys_has_token(manifest)) &&
-            token_record_add(&record, project, buf_text(&line), error) < 0)
-            return -1;
-        if (scope == SCOPE_URL && word[0] != '\0')
-            find_other_models(deployment, others);
-    }
-    return 0;
+    if (token_record_is_replaced(&record, word))
+        return 0; /* The route only keeps what it has. */
+    /* A route that has only ever had keys needs no record. */
+    if (!token_record_is_latest(&record, word) &&
+        (record.lines.size_bytes > 0 || route_keys_has_token(manifest)) &&
+        token_record_add(&record, project, word, error) < 0)
+        return -1;
+    if (word[0] != '\0')
+        find_other_models(deployment, others);
+    return replace_entry(deployment, error);
 }
 
 int route_keys_prepare(const struct project *project, json_t *manifest, bool is_rollback,
@@ -326,24 +403,86 @@ int route_keys_prepare(const struct project *project, json_t *manifest, bool is_
     return record_token(&deployment, others, error);
 }
 
-int route_keys_retract(const struct project *project, const json_t *manifest, struct error *error)
+/* ---- Routes that have moved */
+
+/* What a deployment has done. */
+struct changes {
+    struct buf applied;     /* Entries. */
+    struct buf added;       /* Those of them that bring a new token, or keys to a new URL. */
+    struct buf urls_before; /* Hashes. */
+    struct buf urls_after;
+};
+
+static void changes_fini(struct changes *changes)
 {
-    if (!is_protected_route(manifest))
+    buf_fini(&changes->applied);
+    buf_fini(&changes->added);
+    buf_fini(&changes->urls_before);
+    buf_fini(&changes->urls_after);
+}
+
+/* A route that is gone has moved if its token is used elsewhere, or if another route has been added
+ * to its service or in the same deployment. Otherwise, it may come back with its token. */
+static bool is_superseded(const struct changes *changes, const struct entry *entry)
+{
+    if (has_part(&changes->applied, entry->url))
+        return !has_part(&changes->applied, entry->route);
+    return !has_part(&changes->urls_after, entry->url) &&
+           (has_part(&changes->applied, entry->word) || has_part(&changes->added, entry->service) ||
+            (changes->added.size_bytes > 0 && has_part(&changes->urls_before, entry->url)));
+}
+
+static int record_changes(struct token_record *record, const struct project *project,
+                          struct changes *changes, const char *before, struct error *error)
+{
+    buf_auto_t dropped = BUF_INIT, line = BUF_INIT;
+    struct entry entry;
+    for (const char *at = buf_text(&changes->applied); next_entry(&at, &entry);)
+        if (!token_record_is_latest(record, string_equal(entry.word, TOKEN_RECORD_WORD_KEYS)
+                                                ? entry.route
+                                                : entry.word))
+            copy_entry(&changes->added, &entry);
+    for (const char *at = token_record_last_line(record); next_entry(&at, &entry);)
+        if (is_superseded(changes, &entry))
+            buf_append_text(&dropped, entry.word);
+        else
+            copy_entry(&line, &entry);
+    /* The record lacks the routes that a failed deployment has left. */
+    for (const char *at = before; next_entry(&at, &entry);)
+        if (!token_record_has(record, entry.word) && is_superseded(changes, &entry))
+            buf_append_text(&dropped, entry.word);
+    for (const char *at = buf_text(&changes->applied); next_entry(&at, &entry);)
+        if (!has_part(&line, entry.route) || !has_part(&line, entry.service))
+            copy_entry(&line, &entry);
+    return token_record_rewrite(record, project, buf_text(&dropped), buf_text(&line), error);
+}
+
+int route_keys_finish(const struct project *project, const json_t *manifests, const json_t *before,
+                      const json_t *orphans, struct error *error)
+{
+    const json_t *any = NULL;
+    JSON_ARRAY_FOREACH (manifest, manifests)
+        any = is_protected_route(manifest) ? manifest : any;
+    if (any == NULL)
         return 0;
-    json_auto_t *live = json_array();
     token_record_auto_t record = {.lines = BUF_INIT};
-    buf_auto_t line = BUF_INIT;
-    if (project_list_kind(project, project_kind(manifest), live, error) < 0 ||
-        project_list_kind(project, &model_kind_secret, live, error) < 0 ||
-        read_record(&record, project, SCOPE_SERVICE, manifest, error) < 0)
+    if (read_record(&record, project, SCOPE_PROJECT, any, error) < 0)
         return -1;
-    append_words(&line, SCOPE_SERVICE, manifest, live, live);
-    JSON_ARRAY_FOREACH (route, live) {
-        buf_auto_t word = BUF_INIT;
-        append_word(&word, route, live);
-        if (string_equal(project_label(route, "app"), project_label(manifest, "app")) &&
-            token_record_is_replaced(&record, buf_text(&word)))
-            return token_record_retract(&record, project, buf_text(&line), error);
+    if (record.lines.size_bytes == 0 && !has_any_token(manifests))
+        return 0;
+    deployment_auto_t deployment = deployment_of(project, any, before);
+    __attribute__((cleanup(changes_fini))) struct changes changes = {BUF_INIT, BUF_INIT, BUF_INIT,
+                                                                     BUF_INIT};
+    buf_auto_t entries = BUF_INIT;
+    JSON_ARRAY_FOREACH (manifest, manifests)
+        append_entry(&changes.applied, &record, manifest, deployment.objects);
+    JSON_ARRAY_FOREACH (manifest, project->compose->objects)
+        append_url_hash(&changes.urls_after, manifest);
+    JSON_ARRAY_FOREACH (object, before) {
+        append_entry(&entries, &record, object, before);
+        append_url_hash(&changes.urls_before, object);
+        if (project_find(orphans, object) == NULL && project_find(manifests, object) == NULL)
+            append_url_hash(&changes.urls_after, object);
     }
-    return 0;
+    return record_changes(&record, project, &changes, buf_text(&entries), error);
 }

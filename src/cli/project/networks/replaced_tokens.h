@@ -31,8 +31,10 @@ int route_keys_check(const struct project *project, const json_t *manifest, cons
  * the manifests that give the token to the other models of the endpoint; apply those next. */
 int route_keys_prepare(const struct project *project, json_t *manifest, bool is_rollback,
                        json_t *others, struct error *error);
-/* Call it after a reversal has deleted the route. The route was created before its service was
- * ready, which has marked the tokens that the service still uses as replaced. */
-int route_keys_retract(const struct project *project, const json_t *manifest, struct error *error);
+
+/* Marks the tokens of routes that have moved as replaced. Call it after a successful deployment,
+ * which has applied the `manifests` and deleted the `orphans` among the objects `before`. */
+int route_keys_finish(const struct project *project, const json_t *manifests, const json_t *before,
+                      const json_t *orphans, struct error *error);
 
 #endif

@@ -18,7 +18,7 @@ void token_record_fini(struct token_record *record)
     buf_fini(&record->lines);
 }
 
-static void append_hash(struct buf *out, const char *text)
+void token_record_append_hash(struct buf *out, const char *text)
 {
     uint8_t hash[HASH_BYTES];
     char digits[2 * HASH_BYTES + 1] = "";
@@ -28,17 +28,11 @@ static void append_hash(struct buf *out, const char *text)
     buf_append_text(out, digits);
 }
 
-void token_record_append_name(struct buf *name, const char *subject)
-{
-    buf_append_text(name, TOKEN_RECORD_PREFIX);
-    append_hash(name, subject);
-}
-
 void token_record_append_word(struct buf *line, const char *users)
 {
     if (users[0] == '\0')
         return;
-    append_hash(line, users);
+    token_record_append_hash(line, users);
     buf_append_byte(line, ' ');
 }
 
@@ -71,44 +65,37 @@ int token_record_add(struct token_record *record, const struct project *project,
                : 0;
 }
 
-int token_record_retract(struct token_record *record, const struct project *project,
-                         const char *line, struct error *error)
+const char *token_record_last_line(const struct token_record *record)
 {
-    buf_auto_t lines = record->lines, kept = BUF_INIT;
-    const char *last = strrchr(buf_text(&lines), '\n');
-    ASSERT(last != NULL);
-    record->lines = BUF_INIT;
-    buf_append(&record->lines, lines.data, (size_t)(last - buf_text(&lines)));
-    for (const char *start = last + 1, *end; (end = strchr(start, ' ')) != NULL; start = end + 1) {
-        buf_auto_t word = BUF_INIT;
-        buf_append(&word, start, (size_t)(end + 1 - start));
-        if (strstr(buf_text(&record->lines), buf_text(&word)) != NULL)
-            buf_append_text(&kept, buf_text(&word));
-    }
-    buf_append_text(&kept, line);
-    return token_record_add(record, project, buf_text(&kept), error);
+    const char *last = strrchr(buf_text(&record->lines), '\n');
+    return last != NULL ? last + 1 : buf_text(&record->lines);
 }
 
-bool token_record_lacks_any(const struct token_record *record, const char *line)
+int token_record_rewrite(struct token_record *record, const struct project *project,
+                         const char *dropped, const char *line, struct error *error)
 {
-    bool lacks = false;
-    for (const char *end = NULL; (end = strchr(line, ' ')) != NULL; line = end + 1) {
-        buf_auto_t word = BUF_INIT;
-        buf_append(&word, line, (size_t)(end + 1 - line));
-        lacks |= !string_equal(buf_text(&word), TOKEN_RECORD_WORD_KEYS) &&
-                 strstr(buf_text(&record->lines), buf_text(&word)) == NULL;
-    }
-    return lacks;
+    const char *last = token_record_last_line(record), *first = buf_text(&record->lines);
+    if (dropped[0] == '\0' && string_equal(last, line))
+        return 0;
+    buf_auto_t old = record->lines;
+    record->lines = BUF_INIT;
+    buf_printf(&record->lines, "%.*s%s", last > first ? (int)(last - first) - 1 : 0, first,
+               dropped);
+    return token_record_add(record, project, line, error);
+}
+
+bool token_record_has(const struct token_record *record, const char *word)
+{
+    return strstr(buf_text(&record->lines), word) != NULL;
 }
 
 bool token_record_is_latest(const struct token_record *record, const char *word)
 {
-    const char *last = strrchr(buf_text(&record->lines), '\n');
-    return strstr(last != NULL ? last : buf_text(&record->lines), word) != NULL;
+    return strstr(token_record_last_line(record), word) != NULL;
 }
 
 bool token_record_is_replaced(const struct token_record *record, const char *word)
 {
-    return strstr(buf_text(&record->lines), word) != NULL &&
-           !token_record_is_latest(record, word) && !string_equal(word, TOKEN_RECORD_WORD_KEYS);
+    return token_record_has(record, word) && !token_record_is_latest(record, word) &&
+           !string_equal(word, TOKEN_RECORD_WORD_KEYS);
 }

@@ -100,6 +100,9 @@ const char *restore_keys_why_skip(const struct restore *restore, const struct ba
     if (current == NULL && !object->is_named && find_key_dot(object) != NULL &&
         !is_new_to_cluster(restore, object))
         return "the API key may have been revoked; name it to restore it";
+    if (current != NULL && find_key_dot(object) != NULL &&
+        !json_equal(field_at(object->json, "data"), field_at(current, "data")))
+        return "the API key has been replaced; revoke the new one first, and name it to restore it";
     return NULL;
 }
 
