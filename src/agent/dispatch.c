@@ -36,7 +36,7 @@
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {
     bool pod, pod_files, pull_credentials, clones, volumes, autoscalers, backends;
-    bool frontends, backoffs;
+    bool frontends, grants, backoffs;
     enum ingress_scope ingresses;
 } dependents_by_kind[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.pod = true},
@@ -46,6 +46,8 @@ static const struct dependents {
                            .ingresses = INGRESS_SCOPE_NAMESPACE},
     [MODEL_KIND_SERVICEACCOUNT] = {.pod_files = true},
     [MODEL_KIND_NAMESPACE] = {.pod_files = true, .frontends = true},
+    [MODEL_KIND_CLUSTERROLE] = {.grants = true},
+    [MODEL_KIND_CLUSTERROLEBINDING] = {.grants = true},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.clones = true, .volumes = true},
     [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
@@ -71,6 +73,8 @@ static void update_dependents(struct agent *agent, const char *text)
         configs_object_changed(agent, text);
     if (dependents->frontends)
         services_namespace_changed(agent, key.name);
+    if (dependents->grants)
+        services_grants_changed(agent);
     if (dependents->clones)
         volume_clone_check_soon(agent);
     if (dependents->backends)

@@ -134,6 +134,38 @@ case_ports_of_services_change_without_a_new_table() {
     expect_equal "the table" "$handle" "$(_port_table_handle)"
 }
 
+_port_on_localhost() { machine_exec m1 curl -s -m 3 "http://localhost:$1/" || echo nobody; }
+_port_on_localhost_leads_to() { expect_soon_match 45 "port $1 of localhost" "^$2\$" _port_on_localhost "$1"; }
+case_a_tenant_needs_a_grant_for_localhost() {
+    local port
+    given_disposable_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    mkdir -p "$MACHINES_DIR/shared/host"
+    echo host >"$MACHINES_DIR/shared/host/index.html"
+    # Clients try 127.0.0.1 too, so a server that listens only on ::1 would lose them.
+    machine_spawn m1 host python3 -m http.server --directory "$MACHINES_DIR/shared/host" --bind ::1 7001
+    _port_on_localhost_leads_to 7001 host
+    machine_exec m1 shoal create namespace shop
+    machine_exec m1 shoal access create shop --role edit --namespace shop >/dev/null
+    machine_exec m1 shoal kubeconfig --access shop >"$MACHINES_DIR/shared/shop.conf"
+    _port_server shop web 0 1 | _port_tenant shop apply -f -
+    _port_balancer shop 7001 | sed 's/metadata: {/&labels: {shoal.dev\/compose-project: p}, /' | _port_tenant shop apply -f -
+    for port in 7002 7003; do _port_balancer shop "$port" | machine_exec m1 shoal apply -f -; done
+    _port_tenant shop label service port-7002 shoal.dev/compose-project=p
+    machine_exec m1 shoal label service port-7003 -n shop shoal.dev/compose-project=p
+    _port_on_localhost_leads_to 7003 shop
+    for port in 7001 7002; do _port_leads_to "$port" shop; done
+    expect_equal "the host's port" host "$(_port_on_localhost 7001)"
+    expect_equal "the port that the tenant has labeled" nobody "$(_port_on_localhost 7002)"
+
+    machine_exec m1 shoal access grant shop --host-port 7002
+    _port_on_localhost_leads_to 7002 shop
+    machine_exec m1 shoal get clusterrolebindings -o name | grep shoal:grant:shop | machine_exec m1 xargs shoal delete
+    _port_on_localhost_leads_to 7002 nobody
+    machine_exec m1 shoal label namespace shop pod-security.kubernetes.io/enforce=baseline
+    _port_on_localhost_leads_to 7003 nobody
+}
+
 case_each_port_of_a_node_has_one_owner() {
     discard_cluster # The proxy keeps its ports for 15 minutes after the Ingresses of earlier cases.
     given_disposable_cluster

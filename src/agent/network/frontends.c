@@ -224,9 +224,20 @@ static bool is_on_every_localhost(const struct agent *agent, const struct servic
     return string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_LOCALHOST), "true");
 }
 
+/* A Service that is no balancer stands for the host ports of its pods. Their grant is checked here
+ * too, because 0.4.0 stores such a Service without any check. */
+static bool lacks_grant(struct frontends *batch, const struct service *service, size_t index)
+{
+    const struct model_service_port *port = &service->spec->ports[index];
+    if (service->spec->wants_loopback &&
+        !service_port_request(service, port->protocol, port->port).needs_grant)
+        return false;
+    json_object_set_new(batch->grantees, service->namespace_name, json_true());
+    return !api_allows_host_port(batch->agent->api, service->namespace_name, port->port);
+}
+
 /* Opens a project's published ports on 127.0.0.1, if this node has a pod for them or if that is
- * wanted everywhere. A Service that is no balancer stands for the host ports of its pods. Their
- * grant is checked here too, because 0.4.0 stores such a Service without any check. */
+ * wanted everywhere. */
 static void put_loopback(struct frontends *batch, const struct service *service,
                          struct podnet_owner *owner)
 {
@@ -236,9 +247,6 @@ static void put_loopback(struct frontends *batch, const struct service *service,
         !allows_host_ports(batch->agent, service->namespace_name))
         return;
     for (size_t i = 0; i < spec->ports_count; i++) {
-        if (!spec->wants_loopback &&
-            !api_allows_host_port(batch->agent->api, service->namespace_name, spec->ports[i].port))
-            continue;
         struct podnet_frontend frontend = {.ip = INADDR_LOOPBACK,
                                            .protocol = protocol_of(spec->ports[i].protocol),
                                            .port = spec->wants_loopback ? service->balancer_ports[i]
@@ -252,7 +260,8 @@ static void put_loopback(struct frontends *batch, const struct service *service,
             frontend.masqueraded = true;
         }
         if (frontend.port != 0 && frontend.port != service->node_ports[i] &&
-            frontend.backends_count > 0 && (is_everywhere || !frontend.masqueraded))
+            frontend.backends_count > 0 && (is_everywhere || !frontend.masqueraded) &&
+            !lacks_grant(batch, service, i))
             owner->frontends[owner->frontends_count++] = frontend;
     }
 }

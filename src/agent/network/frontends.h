@@ -2,6 +2,8 @@
 #ifndef SHOAL_AGENT_NETWORK_FRONTENDS_H
 #define SHOAL_AGENT_NETWORK_FRONTENDS_H
 
+#include <jansson.h>
+
 #include "base/arena.h"
 #include "network/podnet.h"
 #include "service/service.h"
@@ -26,7 +28,8 @@ struct frontends {
     bool begin; /* The batch replaces all earlier ones. */
     /* These remain from one batch to the next: */
     struct spared spared;
-    uint32_t dns_ip; /* The backend of "kube-dns". */
+    uint32_t dns_ip;  /* The backend of "kube-dns". */
+    json_t *grantees; /* The namespaces whose frontends depend on a grant, as keys. */
 };
 
 /* A `service_visit` whose context is the batch. */

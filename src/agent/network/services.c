@@ -322,6 +322,16 @@ void services_namespace_changed(struct agent *agent, const char *name)
     services_changed(agent);
 }
 
+void services_grants_changed(struct agent *agent)
+{
+    struct service_feed *feed = agent->network->services;
+    if (feed == NULL || json_object_size(feed->batch.grantees) == 0)
+        return;
+    json_object_update(feed->namespaces, feed->batch.grantees);
+    json_object_clear(feed->batch.grantees);
+    services_changed(agent);
+}
+
 void services_member_changed(struct agent *agent)
 {
     if (agent->network->services == NULL)
@@ -378,6 +388,7 @@ void services_open(struct agent *agent)
     feed->batch.is_host_address = floating_is_host_address;
     feed->conflicts = json_object();
     feed->namespaces = json_object();
+    feed->batch.grantees = json_object();
     feed->retry_ms = RETRY_MS;
     arena_init(&feed->batch.arena, SIZE_MAX);
     loop_timer_init(agent, &feed->timer, feed);
@@ -425,6 +436,7 @@ void services_release(struct agent *agent)
     mem_free(feed->batch.names);
     json_decref(feed->conflicts);
     json_decref(feed->namespaces);
+    json_decref(feed->batch.grantees);
     mem_free(feed->batch.spared.ips);
     mem_free(feed);
     agent->network->services = NULL;

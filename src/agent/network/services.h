@@ -26,6 +26,8 @@ uint32_t services_dns_ip(const struct agent *agent);
 void services_reinstall(struct agent *agent);
 /* The labels of a Namespace decide which ports of the node its Services may use. */
 void services_namespace_changed(struct agent *agent, const char *name);
+/* So do the ClusterRoles and their bindings, which grant host ports. */
+void services_grants_changed(struct agent *agent);
 /* Call `services_release` after the event loop has stopped, and before the pod network is closed.
  */
 void services_close(struct agent *agent);

@@ -175,8 +175,9 @@ bool exposure_record_service(struct api_request *request, const struct model_obj
 {
     struct api *api = request->api;
     const char *namespace_name = object->key.namespace_name;
+    const bool is_confined = is_confined_writer(api, &request->user, namespace_name);
     const struct port_request now = {api_now(api).wall_ms, !access_is_owner(&request->user),
-                                     is_confined_writer(api, &request->user, namespace_name)};
+                                     is_confined, .needs_grant = is_confined};
     const struct bytes after = model_object_body(object);
     struct model_service spec;
     if (model_service_decode(after, &spec, &ERROR_INIT) < 0)
@@ -360,7 +361,8 @@ static void check_host_ports(struct write_check *check)
 /* ---- Services */
 
 /* A Service that opens its own ports on 127.0.0.1 of every node stands for host ports, and needs
- * the same permission. A project's LoadBalancer opens only ports that it has on all addresses. */
+ * the same permission. A project's LoadBalancer works without that address, so it is accepted,
+ * and the nodes check its grant. */
 static void check_localhost_ports(struct write_check *check, const struct model_service *spec)
 {
     KUBE_LOCAL(service, object, check->body);

@@ -46,20 +46,41 @@ static json_t *requested_ports(struct bytes body)
     return ports;
 }
 
-/* A record is [time, is_by_tenant, has_returned, is_confined]. It may be NULL. */
+static bool wants_loopback(struct bytes body)
+{
+    struct model_service spec;
+    if (body.size_bytes == 0 || model_service_decode(body, &spec, &ERROR_INIT) < 0)
+        return false;
+    const bool wants = spec.wants_loopback;
+    model_service_fini(&spec);
+    return wants;
+}
+
+/* A record is [time, is_by_tenant, has_returned, is_confined, needs_grant]. It may be NULL, and
+ * omits a last element that is false. */
 static struct port_request decode_port_request(const json_t *record, wall_ms_t created_wall_ms)
 {
     const bool has_returned = json_is_true(json_array_get(record, 2));
     return (struct port_request){max_u64(has_returned ? 0 : created_wall_ms,
                                          (uint64_t)json_integer_value(json_array_get(record, 0))),
                                  json_is_true(json_array_get(record, 1)),
-                                 json_is_true(json_array_get(record, 3))};
+                                 json_is_true(json_array_get(record, 3)),
+                                 json_is_true(json_array_get(record, 4))};
 }
 
 static json_t *encode_port_request(struct port_request request, bool has_returned)
 {
-    return json_pack("[I, b, b, b]", (json_int_t)request.wall_ms, request.is_by_tenant,
-                     has_returned, request.is_confined);
+    return json_pack("[I, b, b, b, o*]", (json_int_t)request.wall_ms, request.is_by_tenant,
+                     has_returned, request.is_confined, request.needs_grant ? json_true() : NULL);
+}
+
+/* Returns a new record. */
+static json_t *with_need_of_grant(const json_t *record)
+{
+    const bool has_returned = json_is_true(json_array_get(record, 2));
+    struct port_request request = decode_port_request(record, 0);
+    request.needs_grant = true;
+    return encode_port_request(request, has_returned);
 }
 
 size_t service_list_ports(const struct store_object *object, struct bytes next,
@@ -96,11 +117,16 @@ json_t *service_record_requests(struct bytes before, struct bytes after,
     json_auto_t *old_ports = requested_ports(before), *ports = requested_ports(after);
     json_auto_t *old_records = services_read_requests(before), *records = json_object();
     request.wall_ms = before.size_bytes > 0 ? request.wall_ms : 0;
+    const bool all_need_grant =
+        request.needs_grant && wants_loopback(after) && !wants_loopback(before);
     const char *key;
     json_t *value;
     json_object_foreach(ports, key, value)
     {
-        if (json_object_get(old_ports, key) != NULL)
+        if (json_object_get(old_ports, key) != NULL && all_need_grant)
+            json_object_set_new(records, key,
+                                with_need_of_grant(json_object_get(old_records, key)));
+        else if (json_object_get(old_ports, key) != NULL)
             json_object_set(records, key, json_object_get(old_records, key));
         else if (request.wall_ms != 0 || request.is_by_tenant)
             json_object_set_new(records, key, encode_port_request(request, false));

@@ -344,17 +344,46 @@ START_TEST(an_edit_does_not_inherit_the_age_of_its_service)
         put_service(&world, "young", 1, 30, "'type':'LoadBalancer','ports':[{'port':80}]");
     else
         put_ingress(&world, 30, "nginx");
-    json_auto_t *record = service_record_requests(bytes_of_string(OLD_SERVICE("", 81)),
-                                                  bytes_of_string(OLD_SERVICE("", 80)),
-                                                  (struct port_request){WALL_0 + 40, true, false});
+    json_auto_t *record = service_record_requests(
+        bytes_of_string(OLD_SERVICE("", 81)), bytes_of_string(OLD_SERVICE("", 80)),
+        (struct port_request){WALL_0 + 40, true, false, false});
     (void)json_dumpb(record, text, sizeof(text) - 1, JSON_COMPACT);
     TEXT_FORMAT(body, OLD_SERVICE("'shoal':%s,", 80), text);
     put_quoted(&world, "services/default/old", 2, 10, body);
     ck_assert_str_ne(taken(&world, "old"), "");
     json_auto_t *again =
         service_record_requests(bytes_of_string(body), bytes_of_string(OLD_SERVICE("", 80)),
-                                (struct port_request){WALL_0 + 50, false, false});
+                                (struct port_request){WALL_0 + 50, false, false, false});
     ck_assert(json_equal(record, again));
+    end(&world);
+}
+END_TEST
+
+#define PROJECT_SERVICE(record, ports)                                                             \
+    "{\"metadata\":{\"labels\":{\"shoal.dev/compose-project\":\"p\"},\"name\":\"old\","            \
+    "\"namespace\":\"default\"}," record "\"spec\":{\"ports\":[" ports                             \
+    "],\"type\":\"LoadBalancer\"}}"
+#define PREVIOUS_RECORD "\"shoal\":{\"ports\":{\"81/0\":[0,true,false,true]}},"
+
+/* A tenant adds port 82 to a Service that 0.4.0 has stored. The loop covers a Service that was a
+ * project's already, and one that gets the label. */
+START_TEST(only_a_port_that_is_new_on_loopback_needs_a_grant)
+{
+    char body[500], text[200] = "";
+    struct world world = begin();
+    json_auto_t *record = service_record_requests(
+        bytes_of_string(_i == 0 ? PROJECT_SERVICE(PREVIOUS_RECORD, "{\"port\":81}")
+                                : OLD_SERVICE(PREVIOUS_RECORD, 81)),
+        bytes_of_string(PROJECT_SERVICE("", "{\"port\":81},{\"port\":82}")),
+        (struct port_request){WALL_0 + 40, true, true, true});
+    (void)json_dumpb(record, text, sizeof(text) - 1, JSON_COMPACT);
+    TEXT_FORMAT(body, PROJECT_SERVICE("'shoal':%s,", "{'port':81},{'port':82}"), text);
+    put_quoted(&world, "services/default/old", 2, 10, body);
+    ck_assert_str_eq(taken(&world, "old"), "");
+    const struct service *service = services_find(world.services, "default", "old");
+    const struct port_request old = service_port_request(service, MODEL_PROTOCOL_TCP, 81);
+    ck_assert(old.is_confined && old.wall_ms < WALL_0 + 40 && old.needs_grant == (_i == 1));
+    ck_assert(service_port_request(service, MODEL_PROTOCOL_TCP, 82).needs_grant);
     end(&world);
 }
 END_TEST
@@ -830,6 +859,7 @@ int main(void)
     tcase_add_loop_test(tcase, compatible_services_share_a_floating_address, 0,
                         ARRAY_LENGTH(sharings));
     tcase_add_test(tcase, the_services_of_an_address_are_limited);
+    tcase_add_loop_test(tcase, only_a_port_that_is_new_on_loopback_needs_a_grant, 0, 2);
     tcase_add_loop_test(tcase, an_edit_does_not_inherit_the_age_of_its_service, 0, 2);
     tcase_add_loop_test(tcase, a_kept_port_goes_to_an_ingress_of_its_owner_or_of_an_administrator,
                         0, ARRAY_LENGTH(handovers));

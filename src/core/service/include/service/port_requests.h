@@ -15,10 +15,14 @@ struct port_request {
     bool is_by_tenant; /* Not by a cluster administrator. */
     /* Nor by anyone else who is trusted with the nodes. It never gets a port of the proxy. */
     bool is_confined;
+    /* A confined writer has asked for it on 127.0.0.1, where it counts as a host port. 0.4.0 does
+     * not record this, so its Services keep their ports there. */
+    bool needs_grant;
 };
 
 /* Returns the member "shoal" for the canonical Service `after`, or NULL if it needs none. Ports
- * that `before` lacks get `request`. `before` is empty for a new Service. */
+ * that `before` lacks get `request`. All get its `needs_grant` if the write opens them on
+ * 127.0.0.1. `before` is empty for a new Service. */
 json_t *service_record_requests(struct bytes before, struct bytes after,
                                 struct port_request request);
 /* Returns true if the namespace has released the port, and only a tenant's later request, which was
