@@ -154,9 +154,10 @@ void leaving_tick(struct core *core)
     struct leave *leave = &core->leave;
     if (leave->step == LEAVE_HANDOVER && leave->check_boot_ms <= core->now.boot_ms)
         hand_over(core);
-    bool late = leave->until_boot_ms <= core->now.boot_ms;
-    if (leave->step == LEAVE_MOVING && (late || control_running(core->control) == 0))
+    if (leave->step == LEAVE_MOVING &&
+        (leave->until_boot_ms <= core->now.boot_ms || control_running(core->control) == 0))
         stop_rest(core);
+    bool late = leave->until_boot_ms <= core->now.boot_ms;
     if (leave->step != LEAVE_STOPPING ||
         (!late && (control_pods_count(core->control) > 0 || control_has_pin(core->control) ||
                    (control_is_releasing(core->control) && strong_sees_majority(core)))))

@@ -320,6 +320,25 @@ START_TEST(a_pod_fails_when_its_node_leaves)
 }
 END_TEST
 
+/* The time for moving pods runs out, or is zero on a single node. */
+START_TEST(a_leaving_node_waits_until_a_pod_that_cannot_move_has_stopped)
+{
+    start(_i == 0 ? 1 : 3, false);
+    apply_pod(0, "i");
+    const size_t peer = runner();
+    const struct core_request request = {
+        .id = ++c.requests, .verb = CORE_LEAVE, .ack_timeout_ms = 10000};
+    c.pods_run = false;
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_REQUEST, .request = request});
+    cluster_run(&c, 25000);
+    ck_assert_uint_eq(c.peers[peer].pods_stopped, 1);
+    ck_assert_ptr_null(cluster_response(&c, request.id));
+    report(peer, WIRE_ASSIGNMENT_STATE_RELEASED);
+    ck_assert_ptr_nonnull(cluster_response(&c, request.id));
+    ck_assert_int_eq(cluster_response(&c, request.id)->code, ERROR_NONE);
+}
+END_TEST
+
 START_TEST(a_pod_fails_when_its_node_is_banned)
 {
     start(3, false);
@@ -840,6 +859,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_reinstalled);
     tcase_add_test(tcase, earlier_identities_do_not_put_a_cluster_in_the_minority);
     tcase_add_test(tcase, a_pod_fails_when_its_node_leaves);
+    tcase_add_loop_test(tcase, a_leaving_node_waits_until_a_pod_that_cannot_move_has_stopped, 0, 2);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);
     tcase_add_loop_test(tcase, a_node_that_returns_from_a_partition_fails_no_pod, 0, 2);
