@@ -11,9 +11,9 @@
 #include "src/cli/volumes/volume_move.h"
 
 /* Time allowed for leaving, besides moving pods. It covers 30 s for Ingress requests, 75 s for
- * another node to replace this one as a voter (proto/registers.md 4.7), 40 s for pods to stop, and
+ * another node to replace this one as a voter (proto/registers.md 4.7), 610 s for pods to stop, and
  * a margin of 20 s. */
-#define STOP_MS 165000
+#define STOP_MS 735000
 /* The default and the maximum of --timeout. */
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000
@@ -157,6 +157,7 @@ const struct cli_command command_leave = {
         "--keep-volumes. If it votes on leases, it first hands its vote to another node.\n"
         "Its ingress proxy stops listening and has up to 30 s to finish in-flight requests.\n"
         "Its pods stop only after their replacements have started, as in a rolling update.\n"
+        "The node waits for their grace periods, which it shortens to at most ten minutes.\n"
         "The agent then notifies the other nodes, removes its interfaces, routes and rules, and\n"
         "exits. Restarting the agent rejoins the cluster. With --context, that agent's node "
         "leaves.\n"

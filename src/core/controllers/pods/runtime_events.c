@@ -97,13 +97,23 @@ size_t control_running(const struct control *control)
     return count + once_permits_held(control);
 }
 
-void control_stop_all(struct control *control, const struct control_view *view,
-                      const struct control_output *output)
+/* A node that leaves waits for its pods, so a tenant could otherwise keep it in the cluster by
+ * choosing a long grace period. */
+#define LEAVING_GRACE_MS_MAX 600000
+
+uint64_t control_stop_all(struct control *control, const struct control_view *view,
+                          const struct control_output *output)
 {
+    const char *reason = "the node is leaving the cluster";
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     WORKLOADS_FOREACH (workload, control, "")
-        WORKLOAD_PODS_FOREACH (pod, workload)
-            pod_evict(&ctx, pod, DISRUPTION_EVICTION, "the node is leaving the cluster");
+        WORKLOAD_PODS_FOREACH (pod, workload) {
+            if (pod->grace_ms > LEAVING_GRACE_MS_MAX && pod_is_stopping(pod))
+                effects_pod_stop(output->effects, pod->uid, LEAVING_GRACE_MS_MAX, reason);
+            pod->grace_ms = min_u64(pod->grace_ms, LEAVING_GRACE_MS_MAX);
+            pod_evict(&ctx, pod, DISRUPTION_EVICTION, reason);
+        }
+    return pods_stopping_grace_ms(&ctx);
 }
 
 struct control_stopping control_stop_unfinished(struct control *control,

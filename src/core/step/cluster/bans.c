@@ -40,7 +40,7 @@ static void check_self(struct core *core)
     }
     warn_of_own_ban(core);
     struct control_view view = control_view_of(core);
-    control_stop_all(core->control, &view, &core->control_output);
+    (void)control_stop_all(core->control, &view, &core->control_output);
 }
 
 /* Discards the records that a banned node published earlier. A node that joins or restarts after

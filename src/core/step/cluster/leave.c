@@ -13,8 +13,9 @@
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"
 
-/* Time for local pods to stop: the default grace period of 30 s plus the drain time. */
-#define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
+/* The least time for local pods to stop, which also covers the release of their volumes and
+ * leases. */
+#define STOP_MS_MIN 30000
 /* Timeout for handing over the vote. It allows 5 s for a new node to become eligible, and 60 s for
  * one roster change. */
 #define HANDOVER_MS 75000
@@ -144,9 +145,10 @@ static void stop_rest(struct core *core)
     if (count > 0)
         effects_trace(core->effects, "leaving: stopping %zu pods that could not be moved", count);
     core->leaving = view.leaving = true;
-    control_stop_all(core->control, &view, &core->control_output);
+    const uint64_t grace_ms = control_stop_all(core->control, &view, &core->control_output);
     core->leave.step = LEAVE_STOPPING;
-    core->leave.until_boot_ms = core->now.boot_ms + STOP_MS;
+    core->leave.until_boot_ms =
+        core->now.boot_ms + CONTROL_DRAIN_MS_MAX + max_u64(grace_ms, STOP_MS_MIN);
 }
 
 void leaving_tick(struct core *core)

@@ -339,6 +339,24 @@ START_TEST(a_leaving_node_waits_until_a_pod_that_cannot_move_has_stopped)
 }
 END_TEST
 
+START_TEST(a_leaving_node_waits_for_a_grace_period_of_at_most_ten_minutes)
+{
+    const uint64_t grace_ms = _i == 0 ? 120000 : 600000;
+    start(1, false);
+    apply(0, POD,
+          "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {restartPolicy: Never, "
+          "terminationGracePeriodSeconds: $, containers: [{name: c, image: i}]}}",
+          _i == 0 ? "120" : "86400");
+    const struct core_request request = {.id = ++c.requests, .verb = CORE_LEAVE};
+    c.pods_run = false;
+    cluster_step(&c, 0, &(struct event){.kind = EVENT_REQUEST, .request = request});
+    cluster_run(&c, grace_ms);
+    ck_assert_ptr_null(cluster_response(&c, request.id));
+    cluster_run(&c, 15000);
+    ck_assert_ptr_nonnull(cluster_response(&c, request.id));
+}
+END_TEST
+
 START_TEST(a_pod_fails_when_its_node_is_banned)
 {
     start(3, false);
@@ -860,6 +878,8 @@ int main(void)
     tcase_add_test(tcase, earlier_identities_do_not_put_a_cluster_in_the_minority);
     tcase_add_test(tcase, a_pod_fails_when_its_node_leaves);
     tcase_add_loop_test(tcase, a_leaving_node_waits_until_a_pod_that_cannot_move_has_stopped, 0, 2);
+    tcase_add_loop_test(tcase, a_leaving_node_waits_for_a_grace_period_of_at_most_ten_minutes, 0,
+                        2);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);
     tcase_add_loop_test(tcase, a_node_that_returns_from_a_partition_fails_no_pod, 0, 2);

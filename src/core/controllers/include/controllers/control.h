@@ -406,9 +406,10 @@ struct control_stopping {
 struct control_stopping control_stop_unfinished(struct control *control,
                                                 const struct control_view *view,
                                                 const struct control_output *output);
-/* Stops all pods, when the node leaves the cluster. */
-void control_stop_all(struct control *control, const struct control_view *view,
-                      const struct control_output *output);
+/* Stops all pods, when the node leaves the cluster, with grace periods of at most ten minutes.
+ * Returns how long the slowest one may take once it has left the endpoints, in milliseconds. */
+uint64_t control_stop_all(struct control *control, const struct control_view *view,
+                          const struct control_output *output);
 
 /* Writes why the slot has no Ready pod, or "" if it has one. Returns `text`. */
 const char *control_why(const struct control *control, const struct control_view *view,
