@@ -272,8 +272,9 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, &reason);
     /* Other nodes know from the queue that this one has no room, so that needs a decline only as
      * the answer to an offer. They cannot see the other reasons, and would keep expecting this node
-     * to take a queued pod. */
-    if (!fits && (hold_ms == REFUSAL_HOLD_MS ? options->is_offered : options->is_queued))
+     * to take a queued pod, or to preempt for one. */
+    if (!fits && (hold_ms == REFUSAL_HOLD_MS ? options->is_offered
+                                             : options->is_queued || options->preempts))
         decline_slot(ctx, workload, ordinal, spec->template_hash, &reason,
                      may_run ? DECLINE_HOLD_MS : hold_ms);
     if (!fits && !(may_run && options->is_queued && room_is_ignored(ctx->view, workload, spec) &&

@@ -5,10 +5,12 @@
  * for the same pod, far too many would be stopped. Preemption therefore takes these steps:
  *
  * 1. Every node computes, from the replicated assignments, on which node preemption costs the least
- *    (`cheapest_node`). preemption_victims.c chooses the victims on each.
+ *    (`rank_nodes`). preemption_victims.c chooses the victims on each. A node is passed over if its
+ *    devices are kept for a pod that is earlier in the queue (`is_next_node`).
  * 2. Only the node that finds itself cheapest acts. It assigns the slot to itself, and reserves the
  *    pod's resources even though they do not fit yet, so that no other pod can take what the
- *    victims free (`preempt_for`).
+ *    victims free (`preempt_for`). If it rejects the pod for a reason that only it knows, it
+ *    publishes a decline, because the other nodes would keep waiting for it.
  * 3. It waits for the assignment round, in which it learns whether another node has taken the slot
  *    too. It then chooses the victims again, from its current pods, and stops them
  *    (preemption_stop_victims.c).
@@ -38,6 +40,10 @@
 #define RETRY_MS 2000
 /* Only this many nodes of the preference list are compared, at about 30 microseconds each. */
 #define NODES_MAX 64
+/* A search passes over no further node once it has examined this many earlier pods in vain. Each
+ * costs as much as comparing a node, and a long queue would otherwise be examined for every node.
+ */
+#define MISSES_MAX (4 * NODES_MAX)
 
 /* ---- Priorities */
 
@@ -86,10 +92,15 @@ static bool takes_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uin
     return !is_allowed;
 }
 
-/* Returns the node where preemption costs the least. Returns 0 if preemption cannot help or is not
- * needed. */
-static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *candidates,
-                              uint32_t ordinal)
+struct priced_node {
+    uint64_t node;
+    struct place_cost price;
+};
+
+/* Lists the nodes on which the pod could preempt, the cheapest first, and returns their number.
+ * Returns 0 if preemption cannot help or is not needed. */
+static size_t rank_nodes(struct preemptor *preemptor, struct candidates *candidates,
+                         uint32_t ordinal, struct priced_node ret_nodes[static NODES_MAX])
 {
     /* Nodes are compared only for a pod that has none yet, and only by a node that has caught up.
      */
@@ -98,8 +109,8 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
     const struct control_workload *workload = preemptor->workload;
     const struct wire_slot slot =
         vacancy_decline_key(workload, ordinal, preemptor->spec->template_hash);
-    struct place_cost best = {.count = 0}, price;
-    uint64_t best_node = 0;
+    struct place_cost price;
+    size_t count = 0;
     candidates_find(ctx, workload, preemptor->spec, candidates);
     preferences_auto_t preferences =
         slot_full_preference_list(ctx, workload, preemptor->spec, candidates, ordinal);
@@ -125,13 +136,14 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
         preemptor->is_provisional |= price.count == 0;
         if (price.count == 0)
             return 0;
-        if ((best_node == 0 || place_cost_is_less(&price, &best)) &&
-            !takes_out_of_turn(preemptor, ordinal, node, &price)) {
-            best = price;
-            best_node = node;
-        }
+        if (takes_out_of_turn(preemptor, ordinal, node, &price))
+            continue;
+        size_t at = count++;
+        for (; at > 0 && place_cost_is_less(&price, &ret_nodes[at - 1].price); at--)
+            ret_nodes[at] = ret_nodes[at - 1];
+        ret_nodes[at] = (struct priced_node){node, price};
     }
-    return best_node;
+    return count;
 }
 
 /* Returns true if the slot has a pod of this template that is to stay. Reads the store, to see
@@ -162,11 +174,21 @@ static bool victims_help_here(struct preemptor *preemptor)
                : place_is_resolvable(reason.cause);
 }
 
+struct earlier_search {
+    const struct reconcile_context *ctx;
+    uint64_t node;
+    size_t misses_count; /* The pods that were examined and could not use the node. */
+};
+
 /* Returns true if the given pod, which is earlier in the queue, needs devices and could get onto
- * this node by preemption once the current turns are over. */
+ * the node by preemption once the current turns are over.
+ *
+ * Only the node itself knows whether it would reject that pod. It may then preempt although the
+ * others pass it over, and the assignment round decides between the two nodes. */
 static bool is_earlier_preemptor(void *context, const uint8_t *uid, uint32_t ordinal)
 {
-    const struct reconcile_context *ctx = context;
+    struct earlier_search *search = context;
+    const struct reconcile_context *ctx = search->ctx;
     const struct control_workload *workload = workload_find(ctx->control, uid);
     const struct vacancy *vacancy = workload != NULL && workload->spec != NULL
                                         ? vacancy_find(workload, ordinal, workload->template_hash)
@@ -176,24 +198,45 @@ static bool is_earlier_preemptor(void *context, const uint8_t *uid, uint32_t ord
     preemptor_auto_t earlier = preemptor_of(ctx, workload, workload->spec, ordinal, NULL);
     struct place_cost price;
     earlier.patience = YIELD_AFTER_TURN;
-    return (earlier.takes_only_idle ||
-            ctx->view->now.boot_ms >= wait_end_of_preemption(ctx->view, workload, ordinal)) &&
-           preemptor_choose_victims(&earlier, member_of(ctx->view, ctx->control->config.node),
-                                    &price) &&
-           victims_help_here(&earlier);
+    const bool matches =
+        (earlier.takes_only_idle ||
+         ctx->view->now.boot_ms >= wait_end_of_preemption(ctx->view, workload, ordinal)) &&
+        preemptor_choose_victims(&earlier, member_of(ctx->view, search->node), &price) &&
+        (search->node != ctx->control->config.node || victims_help_here(&earlier));
+    search->misses_count += !matches;
+    return matches;
 }
 
-/* Returns true if the vacancy must leave this node's devices to a pod that is earlier in the queue.
+/* Returns true if the vacancy must leave the node's devices to a pod that is earlier in the queue.
  * Otherwise, whichever workload was reconciled first would get them. */
-static bool has_earlier_preemptor(struct reconcile_context ctx,
+static bool has_earlier_preemptor(struct earlier_search *search,
                                   const struct control_workload *workload,
-                                  const struct vacancy *vacancy)
+                                  const struct vacancy *vacancy, uint64_t node)
 {
     if (!workload->has_devices || vacancy == NULL || vacancy->entry == 0)
         return false;
-    (void)room_plan(ctx.control, ctx.view);
-    return place_account_has_earlier_preemptor(
-        workload->account, vacancy->entry, ctx.control->config.node, is_earlier_preemptor, &ctx);
+    (void)room_plan(search->ctx->control, search->ctx->view);
+    search->node = node;
+    return place_account_has_earlier_preemptor(workload->account, vacancy->entry, node,
+                                               is_earlier_preemptor, search);
+}
+
+/* Returns true if this node is among the ranked ones, and all before it are kept for earlier pods.
+ * Nodes that are not ranked examine no earlier pod. */
+static bool is_next_node(struct earlier_search *search, const struct control_workload *workload,
+                         const struct vacancy *vacancy, const struct priced_node *nodes,
+                         size_t count)
+{
+    size_t rank = 0;
+    while (rank < count && nodes[rank].node != search->ctx->control->config.node)
+        rank++;
+    if (rank == count)
+        return false;
+    for (size_t i = 0; i < rank; i++)
+        if (search->misses_count >= MISSES_MAX ||
+            !has_earlier_preemptor(search, workload, vacancy, nodes[i].node))
+            return false;
+    return true;
 }
 
 /* Publishes a decline if this node rejects the pod for a local reason that no preemption removes.
@@ -202,8 +245,7 @@ static void decline_if_unresolvable(const struct preemptor *preemptor,
                                     struct control_workload *workload, uint32_t ordinal)
 {
     struct place_reason reason;
-    if (workload->has_devices &&
-        !place_allocator_fits(&preemptor->ctx->control->allocator, preemptor->spec, &reason) &&
+    if (!place_allocator_fits(&preemptor->ctx->control->allocator, preemptor->spec, &reason) &&
         !place_is_resolvable(reason.cause))
         decline_slot(preemptor->ctx, workload, ordinal, preemptor->spec->template_hash, &reason,
                      DECLINE_HOLD_MS);
@@ -267,19 +309,22 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     if (!benefits && (!priority.preempts || priority.value <= control->lowest_priority))
         return false;
     preemptor_auto_t preemptor = preemptor_of(ctx, workload, spec, ordinal, NULL);
-    const uint64_t node = cheapest_node(&preemptor, is_own ? &own : candidates, ordinal);
+    struct priced_node nodes[NODES_MAX];
+    const size_t count = rank_nodes(&preemptor, is_own ? &own : candidates, ordinal, nodes);
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, version->spec->template_hash);
-    if (node == 0)
+    if (count == 0)
         workload->yielding.obstacle = preemptor.obstacle;
     schedule_search(&preemptor, workload,
-                    node != 0 || (candidates->count + own.count > 0 &&
+                    count > 0 || (candidates->count + own.count > 0 &&
                                   (vacancy == NULL || vacancy->entry == 0)));
-    if (node == control->config.node)
+    struct earlier_search search = {.ctx = ctx};
+    const bool is_next = is_next_node(&search, workload, vacancy, nodes, count);
+    if (is_next)
         decline_if_unresolvable(&preemptor, workload, ordinal);
-    if (node == control->config.node && victims_help_here(&preemptor) &&
-        !has_earlier_preemptor(*ctx, workload, vacancy) &&
+    if (is_next && victims_help_here(&preemptor) &&
+        !has_earlier_preemptor(&search, workload, vacancy, control->config.node) &&
         pod_assign(ctx, workload, ordinal, version->spec->template_hash,
                    &(struct assign_options){.round = true, .preempts = true}))
         candidates_add_replica(candidates, control->config.node);
-    return node == 0;
+    return count == 0;
 }

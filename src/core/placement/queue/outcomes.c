@@ -58,6 +58,17 @@ static bool shape_allows(const struct place_queue *queue, const struct shape *sh
            !queue_node_is_fetching(&queue->nodes[index], shape);
 }
 
+/* Returns true if a pod of the shape fits in the node's free capacity. It then lacks a place only
+ * because of earlier pods, and preempts nothing there. */
+static bool fits_without_victims(const struct place_queue *queue, const struct shape *shape,
+                                 uint64_t node)
+{
+    const size_t index = queue_find_node(queue, node);
+    const struct pod_row row =
+        queue_row_for(queue, index, &shape->gpus, queue_whole_row(queue, index, ROW_FREE));
+    return queue_fits(queue, row.amounts.of, &shape->requests);
+}
+
 bool place_account_has_earlier_preemptor(
     const struct place_account *account, uint32_t entry_number, uint64_t node,
     bool (*matches)(void *context, const uint8_t *uid, uint32_t ordinal), void *context)
@@ -69,6 +80,7 @@ bool place_account_has_earlier_preemptor(
         if (entry->plan.outcome.is_next && entry->shape->traits.may_preempt &&
             entry->account != account && (position == 0 || entry->plan.position < position) &&
             shape_allows(account->queue, entry->shape, node) &&
+            !fits_without_victims(account->queue, entry->shape, node) &&
             matches(context, entry->account->uid, entry->ordinal))
             return true;
     return false;

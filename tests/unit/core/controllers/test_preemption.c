@@ -3,6 +3,8 @@
 
 #include "base/array.h"
 #include "base/status/cause.h"
+#include "base/text.h"
+#include "src/core/controllers/control_internal.h"
 #include "tests/unit/core/controllers/world.h"
 
 #define HIGH "\"priorityClassName\":\"system-cluster-critical\","
@@ -59,6 +61,29 @@ START_TEST(the_cause_of_a_decline_decides_and_its_words_do_not)
     world_all_decline(&world, declines[_i].cause, declines[_i].reason, declines[_i].hold_ms);
     world_run(&world, 10000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, declines[_i].preempts);
+}
+END_TEST
+
+/* All nodes but one would reject the pod, for a reason that only they know: they lack user
+ * namespaces in the first four runs, and their disks are stuck in the others. */
+START_TEST(a_node_that_cannot_run_the_pod_leaves_the_preemption_to_the_next)
+{
+    const size_t able = (size_t)_i % 4;
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 4, .image = 1, .cpu = "3"});
+    world_run(&world, 1000);
+    for (size_t i = 0; i < 4; i++) {
+        world.disk_stuck[i] = _i >= 4 && i != able;
+        if (_i < 4 && i != able)
+            TEXT_COPY(world.nodes[i].control->allocator.userns_problem, "they are disabled");
+    }
+    world_apply_other(&world, able, 2, &(struct world_spec){.replicas = 4, .image = 3});
+    world_run(&world, 10000);
+    world_apply(&world, able,
+                &(struct world_spec){
+                    .replicas = 1, .image = 2, .cpu = "3", .pod = HIGH "\"hostUsers\":false,"});
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 2, able).ready, 1);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
 }
 END_TEST
 
@@ -225,6 +250,8 @@ int main(void)
     tcase_add_test(tcase, preemption_evicts_only_as_needed_and_victims_return);
     tcase_add_loop_test(tcase, the_cause_of_a_decline_decides_and_its_words_do_not, 0,
                         ARRAY_LENGTH(declines));
+    tcase_add_loop_test(tcase, a_node_that_cannot_run_the_pod_leaves_the_preemption_to_the_next, 0,
+                        8);
     tcase_add_loop_test(tcase, no_preemption_at_equal_priority_or_with_free_capacity, 0, 2);
     tcase_add_loop_test(tcase, a_budget_is_violated_only_if_nothing_else_helps, 0, 2);
     tcase_add_loop_test(tcase, a_conflicting_pod_is_preempted_and_awaited, 0,

@@ -546,6 +546,41 @@ START_TEST(a_tenant_takes_no_reserved_gpu_by_displacing_its_own_model)
 }
 END_TEST
 
+/* The first node has the model that has been idle for longest, and a Job in its turn. It is kept
+ * for the earlier request, which needs both of its GPUs. */
+START_TEST(a_model_passes_over_a_node_that_is_kept_for_an_earlier_request)
+{
+    cluster_fini(&c);
+    cluster_init(&c, NODES, 1000);
+    c.pods_run = c.peers[0].has_gpu = c.peers[1].has_gpu = true;
+    c.peers[0].more_gpus = 1;
+    for (size_t i = 0; i < NODES; i++)
+        cluster_start(&c, i);
+    cluster_agree(&c, 10000);
+    for (int i = 0; i < 2; i++) {
+        server_pod_fields = i == 0 ? "'nodeName':'p0'," : "'nodeName':'p1',";
+        put_model(i == 0 ? 'a' : 'c');
+        (void)survey(20000, false);
+    }
+    server_pod_fields = "";
+    put_job('j', "'priorityClassName':'shoal-preemptible',");
+    put_server_with('e', "", "example.com/gpu", 2, 1);
+    put_autoscaler('e');
+    put_model('b');
+    (void)survey(4000, false);
+    for (int seconds = 0; seconds < 15; seconds++) {
+        request_model("services/default/e");
+        (void)survey(500, false);
+        request_model("services/default/b");
+        (void)survey(500, false);
+        if (seconds == 1)
+            ck_assert(runs("deployments.apps/default/b") && runs("deployments.apps/default/a") &&
+                      runs("jobs.batch/default/j"));
+    }
+    ck_assert(runs("deployments.apps/default/e"));
+}
+END_TEST
+
 static void put_sized_job(char name, const char *fields, int gpus, int cpu_milli)
 {
     char text[700];
@@ -1084,6 +1119,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_tenant_takes_no_reserved_gpu_by_displacing_its_own_model, 0, 2);
     tcase_add_loop_test(tcase, displacing_its_own_model_gains_a_tenant_nothing_that_is_reserved, 0,
                         2);
+    tcase_add_test(tcase, a_model_passes_over_a_node_that_is_kept_for_an_earlier_request);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_loop_test(tcase, a_model_takes_its_quota_back_from_a_lower_priority, 0, 3);
     tcase_add_loop_test(tcase, a_job_that_a_quota_forbids_never_has_a_place, 0, 4);
