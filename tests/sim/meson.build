@@ -95,6 +95,7 @@ foreach name, options : {
   'lease-behind-gossip': '--nodes 15 --seed 25118428140330 --duration 200 --slow --no-faults',
   'restart-before-the-volume-is-leased': '--nodes 15 --seed 21 --duration 200 --slow --no-faults',
   'read-lost-after-a-restart': '--nodes 4 --seed 26507368900107 --duration 200 --slow --no-faults --linger',
+  'restart-on-a-slow-cpu': '--nodes 4 --seed 47 --duration 200 --slow --no-faults',
   'broken-repair': '--nodes 4 --seed 3107 --edits',
   'broken-pod-below-partition': '--nodes 4 --seed 3191 --edits',
   'freed-room-taken-before-preemption': '--nodes 3 --seed 21910768210459 --duration 60 --queue',

@@ -9,11 +9,15 @@
 #define COMMIT_MS_MAX 4000
 /* A step of half a millisecond, on a CPU that is shared with 20 busy processes. */
 #define STEP_US_MAX 10000
-/* The longest restarts that the documentation promises to survive. A sole voter's is shorter,
- * because the other node's agent stops its pods gracefully. */
-#define RESTART_MS_MAX            12000
-#define SOLE_VOTER_RESTART_MS_MAX 6000
-#define PHASE_MS                  30000
+/* The shortest lease lasts 15 s. Less 1% for clock drift, 1 s since its last extension, and 1 s for
+ * the shim to kill the pod, this is left to restart the agent and to renew the lease. */
+#define UNRENEWED_MS_MAX 12000
+/* What docs/reference/consistency.md allows for that renewal on overloaded nodes. */
+#define RENEWAL_MS_MAX 6000
+/* The longest restart that the documentation promises to survive there. It promises the same 6 s
+ * without the voter of two nodes. */
+#define RESTART_MS_MAX (UNRENEWED_MS_MAX - RENEWAL_MS_MAX)
+#define PHASE_MS       30000
 /* Covers a run of the CronJob, the wait for the next one, and its start on slow disks. */
 #define START_MS_MAX 240000
 
@@ -32,8 +36,7 @@ static void slow_down(struct sim *sim, struct prng *prng, uint32_t commit_ms)
 static void restart_agent(struct sim *sim, struct prng *prng)
 {
     struct sim_node *node = &sim->nodes[prng_below(prng, sim->options.nodes)];
-    uint64_t down_ms_max = sim->options.nodes == 2 ? SOLE_VOTER_RESTART_MS_MAX : RESTART_MS_MAX;
-    fault_crash(sim, node, prng_between(prng, 1, down_ms_max));
+    fault_crash(sim, node, prng_between(prng, 1, RESTART_MS_MAX));
 }
 
 static void run_phase(struct sim *sim, struct prng *prng)
