@@ -121,15 +121,19 @@ static const struct pending_pod *first_pending(const struct pending_pass *pass, 
 
 /* Returns true if this node should delete the Pending pod. Both sides of a partition may have
  * created one for the same slot and template, so only the first that is still needed stays. A pod
- * that has an assignment is left to its node. */
+ * that has an assignment is left to its node.
+ *
+ * A coordinator that was paused or partitioned first catches up, which schedules the workload
+ * again. The pod may have started in the meantime, and deleting it would then stop it. */
 static bool is_surplus(const struct pending_pass *pass, const struct pending_pod *pod)
 {
     const uint64_t self = pass->ctx->control->config.node;
     const struct model_mirror *mirror = &pod->mirror;
     const bool per_node = pass->workload->controller->per_node;
-    const bool decides = per_node ? mirror->slot == self : pass->is_coordinator;
+    const bool is_informed = pass->is_coordinator && !pass->ctx->view->is_returning;
+    const bool decides = per_node ? mirror->slot == self : is_informed;
     if (per_node && !decides)
-        return pass->is_coordinator && member_of(pass->ctx->view, mirror->slot) == NULL;
+        return is_informed && member_of(pass->ctx->view, mirror->slot) == NULL;
     if ((!decides && pod->started_node != self) ||
         store_assignment_of_pod(pass->ctx->view->store, mirror->pod_uid) != NULL)
         return false;
