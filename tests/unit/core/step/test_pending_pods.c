@@ -57,19 +57,24 @@ static void run(uint64_t duration_ms)
     }
 }
 
-static void setup(void)
+static void start(size_t peers_count)
 {
-    cluster_init(&c, PEERS, 1000);
+    cluster_init(&c, peers_count, 1000);
     c.pods_run = true;
     c.step_ended = take_effects;
     c.keeps_disks = true;
-    for (size_t i = 0; i < PEERS; i++) {
+    for (size_t i = 0; i < peers_count; i++) {
         c.peers[i].cordoned = i > 0;
         c.peers[i].has_gpu = true;
         cluster_start(&c, i);
     }
     cluster_agree(&c, 10000);
     cluster_run(&c, 3000);
+}
+
+static void setup(void)
+{
+    start(PEERS);
 }
 
 static void teardown(void)
@@ -354,6 +359,38 @@ START_TEST(an_updated_pod_that_terminates_slowly_does_not_return_to_the_old_temp
 }
 END_TEST
 
+/* The coordinator still waits for the pod of a dead node, so the slot seems to need no Pending pod.
+ * It is too busy to act on that before it is paused again. */
+START_TEST(a_coordinator_that_resumes_keeps_a_pending_pod_that_has_started)
+{
+    size_t first = 0;
+    teardown();
+    start(5);
+    put("jobs.batch/default/w",
+        "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'w'},'spec':{'template':{" SPEC(
+            "'restartPolicy':'OnFailure','nodeSelector':{'h':'1'},") "}}}");
+    while (c.peers[first].node != stored_pod().version.node)
+        first++;
+    struct peer *coordinator = &c.peers[first];
+    const size_t dead = (first + 1) % 5, other = (first + 2) % 5;
+    open_node(dead, false);
+    cluster_kill(&c, dead);
+    run(10000);
+    coordinator->is_paused = true;
+    run(90000);
+    coordinator->is_paused = false;
+    coordinator->is_busy = true;
+    run(3000);
+    coordinator->is_paused = true;
+    open_node(other, false);
+    ck_assert_uint_eq(c.peers[other].pods_count, 1);
+    coordinator->distance_ms = 100;
+    coordinator->is_paused = coordinator->is_busy = false;
+    run(30000);
+    ck_assert_uint_eq(c.peers[other].pods_stopped, 0);
+}
+END_TEST
+
 #define JOB(suspend)                                                                               \
     "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'w'},'spec':{'suspend':" suspend     \
     ",'template':{" SPEC(                                                                          \
@@ -392,6 +429,7 @@ int main(void)
     tcase_add_test(tcase,
                    an_updated_pod_that_terminates_slowly_does_not_return_to_the_old_template);
     tcase_add_test(tcase, a_replacement_with_a_node_name_does_not_fail_beside_the_terminating_pod);
+    tcase_add_test(tcase, a_coordinator_that_resumes_keeps_a_pending_pod_that_has_started);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
