@@ -3,6 +3,7 @@
  * It announces its departure. A taint in its member record signals phases 1 and 2. */
 
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "controllers/csi.h"
 #include "controllers/lease_stops.h"
 #include "placement/eligibility.h"
