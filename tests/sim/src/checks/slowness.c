@@ -2,6 +2,7 @@
  * are slow, and agents restart. No pod that has a lease may be stopped, no running node may be
  * declared dead, and leases must still be granted. Invariant 45 covers the CronJob's runs. */
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "tests/sim/src/scenario/stats.h"
 #include "tests/sim/src/workloads/replicas.h"
 
@@ -12,12 +13,14 @@
 /* The shortest lease lasts 15 s. Less 1% for clock drift, 1 s since its last extension, and 1 s for
  * the shim to kill the pod, this is left to restart the agent and to renew the lease. */
 #define UNRENEWED_MS_MAX 12000
-/* What docs/reference/consistency.md allows for that renewal on overloaded nodes. */
-#define RENEWAL_MS_MAX 6000
-/* The longest restart that the documentation promises to survive there. It promises the same 6 s
- * without the voter of two nodes. */
-#define RESTART_MS_MAX (UNRENEWED_MS_MAX - RENEWAL_MS_MAX)
-#define PHASE_MS       30000
+/* What docs/reference/consistency.md allows for that renewal, normally and under overload. */
+#define RENEWAL_MS_MAX            1000
+#define OVERLOADED_RENEWAL_MS_MAX 6000
+/* A sole voter's restart must be shorter, because the other node's agent stops its pods
+ * gracefully. */
+#define SOLE_VOTER_RESTART_MS_MAX 6000
+#define FAST_COMMIT_MS            4U
+#define PHASE_MS                  30000
 /* Covers a run of the CronJob, the wait for the next one, and its start on slow disks. */
 #define START_MS_MAX 240000
 
@@ -36,7 +39,11 @@ static void slow_down(struct sim *sim, struct prng *prng, uint32_t commit_ms)
 static void restart_agent(struct sim *sim, struct prng *prng)
 {
     struct sim_node *node = &sim->nodes[prng_below(prng, sim->options.nodes)];
-    fault_crash(sim, node, prng_between(prng, 1, RESTART_MS_MAX));
+    const bool is_overloaded = node->slow_sync_ms > FAST_COMMIT_MS || node->slow_cpu_until_ms != 0;
+    const uint64_t renewal_ms = is_overloaded ? OVERLOADED_RENEWAL_MS_MAX : RENEWAL_MS_MAX;
+    const uint64_t down_ms = prng_between(
+        prng, 1, sim->options.nodes == 2 ? SOLE_VOTER_RESTART_MS_MAX : UNRENEWED_MS_MAX);
+    fault_crash(sim, node, min_u64(down_ms, UNRENEWED_MS_MAX - renewal_ms));
 }
 
 static void run_phase(struct sim *sim, struct prng *prng)
@@ -44,7 +51,8 @@ static void run_phase(struct sim *sim, struct prng *prng)
     const uint64_t deaths = sim->stats->deaths;
     const bool restarts = prng_below(prng, 3) == 0;
     slow_down(sim, prng,
-              prng_below(prng, 4) == 0 ? 4U : (uint32_t)COMMIT_MS_MAX >> prng_below(prng, 2));
+              prng_below(prng, 4) == 0 ? FAST_COMMIT_MS
+                                       : (uint32_t)COMMIT_MS_MAX >> prng_below(prng, 2));
     (void)replicas_run_for(sim, prng_below(prng, 1000));
     if (restarts)
         restart_agent(sim, prng);
