@@ -30,9 +30,10 @@ struct up_service {
     bool gives_exit_code; /* The command waits for it to exit, so no exit is a failure. */
     bool is_one_off;      /* It only provides the pod of `shoal run`, and is not deployed. */
     json_t *live;         /* Its workload in the cluster, or NULL if there is none. */
-    bool lacks_pull;      /* A dry run has not looked for the newer image that it would get. */
-    bool is_new;          /* There was none before this run. */
-    bool is_replaced;     /* This run replaces its pods. */
+    json_t *superseded; /* Its workloads of another kind or name, which stop when it is applied. */
+    bool lacks_pull;    /* A dry run has not looked for the newer image that it would get. */
+    bool is_new;        /* There was none before this run. */
+    bool is_replaced;   /* This run replaces its pods. */
     bool may_be_replaced; /* That depends on a build, which a dry run has left out. */
     json_t *old_pods; /* Maps the UIDs of the pods that this run replaces to whether they ran. */
     json_t *routes;   /* Its Services and Ingresses that exist, and are updated once it is ready. */

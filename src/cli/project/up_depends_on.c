@@ -113,7 +113,8 @@ static int apply_unblocked(struct start *start, struct error *error)
             continue;
         if (up->is_rollback)
             rebuilt_warn_if_kept(&up->project, service);
-        if (up_apply_service(up, service, restarts, error) < 0)
+        if (project_delete(&up->project, service->superseded, project_is_running_kind, error) < 0 ||
+            up_apply_service(up, service, restarts, error) < 0)
             return -1;
         if (service->is_replaced)
             up_note_old_pods(service, start->pods);

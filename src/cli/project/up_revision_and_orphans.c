@@ -28,8 +28,11 @@ void up_add_services(struct up *up, enum up_stage stage)
     up->new_objects = json_array();
     for (size_t i = 0; i < up->services_count; i++) {
         struct compose_service *service = &up->project.compose->services[i];
-        up->services[i] = (struct up_service){
-            .compose = service, .stage = stage, .old_pods = json_object(), .routes = json_array()};
+        up->services[i] = (struct up_service){.compose = service,
+                                              .stage = stage,
+                                              .superseded = json_array(),
+                                              .old_pods = json_object(),
+                                              .routes = json_array()};
         for (size_t k = 0; k < service->dependencies_count; k++) {
             struct up_service *awaited = &up->services[service->dependencies[k].service];
             awaited->must_complete |= service->dependencies[k].condition == COMPOSE_COMPLETED;
@@ -42,6 +45,7 @@ void up_remove_services(struct up *up)
 {
     for (size_t i = 0; i < up->services_count; i++) {
         json_decref(up->services[i].live);
+        json_decref(up->services[i].superseded);
         json_decref(up->services[i].old_pods);
         json_decref(up->services[i].routes);
         buf_fini(&up->services[i].state);
@@ -158,13 +162,27 @@ static json_t *holdings_of(const json_t *workload)
     return holdings;
 }
 
-/* Returns true if a service is about to get something that the orphan has, as after a rename, or is
- * no longer meant to be isolated by it. */
-static bool is_in_the_way(const struct up *up, const json_t *orphan)
+/* Returns the service whose new workload is to take the orphan's place, or NULL. That never happens
+ * if one of its dependencies fails, so the orphan must run until then. */
+static const struct up_service *find_successor(const struct up *up, const json_t *orphan)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].stage == UP_WAITING &&
+            project_is_same_service(orphan, up->services[i].compose->workload))
+            return &up->services[i];
+    return NULL;
+}
+
+/* Returns true if a service other than `successor` is about to get something that the orphan has,
+ * as after a rename, or is no longer meant to be isolated by it. */
+static bool is_in_the_way(const struct up *up, const json_t *orphan,
+                          const struct up_service *successor)
 {
     json_auto_t *held = holdings_of(orphan);
     bool is_needed = false;
     for (size_t i = 0; i < up->services_count; i++) {
+        if (&up->services[i] == successor)
+            continue;
         json_auto_t *wanted = holdings_of(up->services[i].compose->workload);
         json_auto_t *shared = holdings_of(up->services[i].live);
         JSON_OBJECT_FOREACH (key, unused, held)
@@ -206,8 +224,13 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
 {
     const struct project *project = &up->project;
     json_auto_t *early = json_array(), *late = json_array();
-    JSON_ARRAY_FOREACH (orphan, orphans)
-        json_array_append(is_in_the_way(up, orphan) ? early : late, orphan);
+    JSON_ARRAY_FOREACH (orphan, orphans) {
+        const struct up_service *successor = find_successor(up, orphan);
+        if (is_in_the_way(up, orphan, successor))
+            json_array_append(early, orphan);
+        else
+            json_array_append(successor != NULL ? successor->superseded : late, orphan);
+    }
     bool has_failed = project_delete(project, early, project_is_running_kind, error) < 0 ||
                       project_delete(project, early, project_is_policy_kind, error) < 0 ||
                       up_update_neighbors(up, objects, orphans, false, error) < 0 ||

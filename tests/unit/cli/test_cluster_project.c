@@ -202,6 +202,27 @@ START_TEST(a_reversal_names_the_migration_that_it_does_not_undo)
 }
 END_TEST
 
+/* 0.4.0 has deployed such a service as a Job. */
+START_TEST(a_job_runs_until_its_deployment_can_start)
+{
+    static const char file[] =
+        "services:\n"
+        "  migrate: {image: 'img/migrate:%d'}\n"
+        "  db: {image: 'img/db:1'}\n"
+        "  api: {image: 'img/api:1', %s, volumes: ['data:/data'],\n"
+        "        depends_on: {migrate: {condition: service_completed_successfully}}}\n"
+        "volumes: {data: {}}";
+    write_project(file, 1, "deploy: {mode: replicated-job}");
+    SHOAL(1, "up");
+    write_project(file, 2, "restart: on-failure");
+    failing_image = "img/migrate:2";
+    EXPECT_MATCH(FAILS("up"), "service api was left as it is");
+    EXPECT_MATCH(SHOAL(1, "get jobs -o name"), "job.batch/api");
+    failing_image = NULL;
+    EXPECT_MATCH(SHOAL(1, "up"), "migrate completed\nservice api deleted\nservice api created");
+}
+END_TEST
+
 START_TEST(a_rollback_continues_if_only_the_earlier_migration_fails)
 {
     write_project(WITH_MIGRATION, 1, 1);
@@ -309,6 +330,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_failed_up_leaves_the_schedule_alone, 0, 2);
     tcase_add_loop_test(tcase, an_image_that_has_not_run_is_reverted, 0, 3);
     tcase_add_test(tcase, a_reversal_names_the_migration_that_it_does_not_undo);
+    tcase_add_test(tcase, a_job_runs_until_its_deployment_can_start);
     tcase_add_test(tcase, a_rollback_continues_if_only_the_earlier_migration_fails);
     tcase_add_test(tcase, restart_waits_until_the_service_listens);
     tcase_add_test(tcase, a_reversal_waits_until_the_service_listens);
