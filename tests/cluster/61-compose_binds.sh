@@ -210,6 +210,31 @@ case_a_rollback_restores_what_a_partial_checkout_has_deleted() {
     expect_equal "the files after its rollback" "$all" "$(_binds_show "$show")"
 }
 
+# A reader's old pod outlives a failed update, whose pod has changed the files of both.
+case_undoing_a_failed_update_restores_a_readers_files() {
+    local dir=$MACHINES_DIR/shared/one
+    given_compose_editor
+    compose_write one <<'YAML'
+services:
+  app:
+    <<: {SLEEPER}
+    volumes: ['./conf:/conf:ro']
+    healthcheck: {test: 'grep good /conf/a && touch /started || test -e /started', interval: 1s}
+  tool: {SLEEPER, profiles: [jobs], volumes: [./conf:/conf]}
+YAML
+    mkdir "$dir/conf"
+    echo good >"$dir/conf/a"
+    _binds up
+    echo bad >"$dir/conf/a"
+    expect_fail 1 _binds up --timeout 10s
+    expect_equal "the file after the reversal" good "$(_binds_show 'cat /conf/a')"
+    expect_fail 1 _binds up --timeout 10s --keep-failed
+    expect_equal "the file of the failed version" bad "$(_binds_show 'cat /conf/a')"
+    echo good >"$dir/conf/a"
+    _binds up
+    expect_equal "the file after the next up" good "$(_binds_show 'cat /conf/a')"
+}
+
 case_a_checkout_without_nested_data_deletes_none() {
     local shared=$MACHINES_DIR/shared
     given_compose_editor
