@@ -580,6 +580,20 @@ START_TEST(the_models_of_an_endpoint_share_their_tokens)
 }
 END_TEST
 
+/* The endpoint keeps the rules of its oldest model. */
+START_TEST(a_model_of_another_project_replaces_no_token)
+{
+    deploy_as_alice(PROJECT(MODEL("one", "old")), NULL);
+    become("bob", PROJECT(MODEL("two", "other")), NULL);
+    SHOAL(1, UP " -p guest");
+    SHOAL(1, UP " -p guest");
+    SHOAL(1, "down -p guest");
+    become("alice", PROJECT(MODEL("one", "old")), NULL);
+    SHOAL(1, "down");
+    SHOAL(1, UP);
+}
+END_TEST
+
 static char new_secret[128];
 
 static const char *secret_of_route(void)
@@ -745,6 +759,20 @@ START_TEST(a_service_keeps_its_token_while_others_change)
     SHOAL(1, UP " b");
     SHOAL(1, UP);
     ck_assert_str_eq(SHOAL(1, list), before);
+}
+END_TEST
+
+/* The loop covers a route that the same deployment deletes, and one that `down` has deleted. */
+START_TEST(a_removed_route_does_not_keep_a_shared_token_that_is_replaced)
+{
+    deploy_as_alice(PROJECT(SITE("a", "old") SITE("b", "old")), NULL);
+    if (_i == 1)
+        SHOAL(1, "down");
+    become("alice", PROJECT(SITE("b", "new")), NULL);
+    SHOAL(1, UP " --remove-orphans");
+    expect_rejected_token(PROJECT(SITE("a", "old") SITE("b", "new")));
+    if (_i == 0)
+        EXPECT_HAS(fails("rollback --wait=false"), "the token of a.example/ has been replaced");
 }
 END_TEST
 
@@ -1376,6 +1404,8 @@ int main(void)
     tcase_add_test(tcase, a_small_ignored_file_among_tracked_ones_is_replaced_only_with_consent);
     tcase_add_loop_test(tcase, old_files_do_not_revive_a_token, 0, 2);
     tcase_add_loop_test(tcase, a_failed_up_replaces_no_token, 0, 2);
+    tcase_add_loop_test(tcase, a_removed_route_does_not_keep_a_shared_token_that_is_replaced, 0, 2);
+    tcase_add_test(tcase, a_model_of_another_project_replaces_no_token);
     tcase_add_loop_test(tcase, a_waiting_command_does_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
     tcase_add_loop_test(tcase, a_moved_route_does_not_get_a_token_back, 0, 3);

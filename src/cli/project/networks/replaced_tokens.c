@@ -10,6 +10,7 @@
 #include "compose/project.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/client/resource.h"
 #include "src/cli/project/networks/token_records.h"
 #include "src/cli/project/up.h"
 
@@ -251,6 +252,23 @@ static void deployment_fini(struct deployment *deployment)
     buf_fini(&deployment->word);
 }
 
+/* Adds nothing while a model of another project shares the URL, because only the token of the
+ * oldest model is in effect. The records of the projects still cover their own tokens. */
+static int add_to_url_record(struct token_record *record, const struct project *project,
+                             const json_t *manifest, const char *word, struct error *error)
+{
+    json_auto_t *routes = NULL;
+    if (resource_list(project->client, &model_kind_ingress, project->namespace_name, &routes,
+                      error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (route, routes)
+        if (is_protected_route(route) && has_same_url(route, manifest) &&
+            !STRING_IS_ONE_OF(project_label(route, COMPOSE_LABEL_PROJECT), "",
+                              project->compose->label))
+            return 0;
+    return token_record_add(record, project, word, error);
+}
+
 /* A route may keep the token that it has, because the `up` that has recorded another one may have
  * failed before it applied that. It is missing from the record if an earlier version has deployed
  * it. */
@@ -269,8 +287,9 @@ int route_keys_check(const struct project *project, const json_t *manifest, cons
         if (read_record(&record, project, scope, manifest, error) < 0)
             return -1;
         if (scope == SCOPE_URL && route_keys_has_token(find_protected(objects, manifest)) &&
-            !token_record_has(&record, buf_text(&live)))
-            buf_append_text(&missing, buf_text(&live));
+            !token_record_has(&record, buf_text(&live)) &&
+            add_to_url_record(&record, project, manifest, buf_text(&live), error) < 0)
+            return -1;
         if (scope == SCOPE_PROJECT && record.lines.size_bytes == 0 && has_any_token(objects))
             JSON_ARRAY_FOREACH (route, objects)
                 append_entry(&missing, &record, route, objects);
@@ -377,7 +396,7 @@ static int record_token(const struct deployment *deployment, json_t *others, str
     /* A route that has only ever had keys needs no record. */
     if (!token_record_is_latest(&record, word) &&
         (record.lines.size_bytes > 0 || route_keys_has_token(manifest)) &&
-        token_record_add(&record, project, word, error) < 0)
+        add_to_url_record(&record, project, manifest, word, error) < 0)
         return -1;
     if (word[0] != '\0')
         find_other_models(deployment, others);
@@ -409,6 +428,7 @@ int route_keys_prepare(const struct project *project, json_t *manifest, bool is_
 struct changes {
     struct buf applied;     /* Entries. */
     struct buf added;       /* Those of them that bring a new token, or keys to a new URL. */
+    struct buf replaced;    /* The words of URLs that have got another one. */
     struct buf urls_before; /* Hashes. */
     struct buf urls_after;
 };
@@ -417,19 +437,29 @@ static void changes_fini(struct changes *changes)
 {
     buf_fini(&changes->applied);
     buf_fini(&changes->added);
+    buf_fini(&changes->replaced);
     buf_fini(&changes->urls_before);
     buf_fini(&changes->urls_after);
 }
 
 /* A route that is gone has moved if its token is used elsewhere, or if another route has been added
- * to its service or in the same deployment. Otherwise, it may come back with its token. */
+ * to its service or in the same deployment. Otherwise, it may come back with its token, unless
+ * another route had that too and has replaced it. */
 static bool is_superseded(const struct changes *changes, const struct entry *entry)
 {
     if (has_part(&changes->applied, entry->url))
         return !has_part(&changes->applied, entry->route);
     return !has_part(&changes->urls_after, entry->url) &&
-           (has_part(&changes->applied, entry->word) || has_part(&changes->added, entry->service) ||
+           (has_part(&changes->applied, entry->word) || has_part(&changes->replaced, entry->word) ||
+            has_part(&changes->added, entry->service) ||
             (changes->added.size_bytes > 0 && has_part(&changes->urls_before, entry->url)));
+}
+
+static void find_replaced(struct changes *changes, const char *entries)
+{
+    for (struct entry entry; next_entry(&entries, &entry);)
+        if (has_part(&changes->applied, entry.url) && is_superseded(changes, &entry))
+            buf_append_text(&changes->replaced, entry.word);
 }
 
 static int record_changes(struct token_record *record, const struct project *project,
@@ -437,6 +467,8 @@ static int record_changes(struct token_record *record, const struct project *pro
 {
     buf_auto_t dropped = BUF_INIT, line = BUF_INIT;
     struct entry entry;
+    find_replaced(changes, before);
+    find_replaced(changes, token_record_last_line(record));
     for (const char *at = buf_text(&changes->applied); next_entry(&at, &entry);)
         if (!token_record_is_latest(record, string_equal(entry.word, TOKEN_RECORD_WORD_KEYS)
                                                 ? entry.route
@@ -472,7 +504,7 @@ int route_keys_finish(const struct project *project, const json_t *manifests, co
         return 0;
     deployment_auto_t deployment = deployment_of(project, any, before);
     __attribute__((cleanup(changes_fini))) struct changes changes = {BUF_INIT, BUF_INIT, BUF_INIT,
-                                                                     BUF_INIT};
+                                                                     BUF_INIT, BUF_INIT};
     buf_auto_t entries = BUF_INIT;
     JSON_ARRAY_FOREACH (manifest, manifests)
         append_entry(&changes.applied, &record, manifest, deployment.objects);
