@@ -907,6 +907,7 @@ START_TEST(a_restore_does_not_revive_an_api_key_unless_it_is_named)
     SHOAL(1, "access key team --add ann");
     SHOAL(1, "access key team --add bob");
     save_secrets_and_routes();
+    EXPECT_MATCH(SHOAL(1, "restore file -n default"), "team.ann in default unchanged");
     SHOAL(1, "access key team --revoke ann");
     EXPECT_MATCH(shoal_exits(3, 1, NULL, "restore file -n default --overwrite"),
                  "team.ann in default skipped: the API key may have been revoked");

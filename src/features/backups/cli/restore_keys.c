@@ -53,6 +53,16 @@ static bool is_new_to_cluster(const struct restore *restore, const struct backup
     return true;
 }
 
+/* A restore has read only the metadata of the live Secret. One that cannot be decrypted is left to
+ * the write, like any other Secret. */
+static bool has_other_value(const struct restore *restore, const struct backup_object *object)
+{
+    json_auto_t *live = NULL;
+    return resource_get(restore->client, &model_kind_secret, object->key.namespace_name,
+                        object->key.name, &live, &ERROR_INIT) == 0 &&
+           !json_equal(field_at(object->json, "data"), field_at(live, "data"));
+}
+
 /* ---- Tokens */
 
 bool restore_keys_is_record(const struct backup_object *object)
@@ -100,8 +110,7 @@ const char *restore_keys_why_skip(const struct restore *restore, const struct ba
     if (current == NULL && !object->is_named && find_key_dot(object) != NULL &&
         !is_new_to_cluster(restore, object))
         return "the API key may have been revoked; name it to restore it";
-    if (current != NULL && find_key_dot(object) != NULL &&
-        !json_equal(field_at(object->json, "data"), field_at(current, "data")))
+    if (current != NULL && find_key_dot(object) != NULL && has_other_value(restore, object))
         return "the API key has been replaced; revoke the new one first, and name it to restore it";
     return NULL;
 }
