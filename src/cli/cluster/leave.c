@@ -11,9 +11,9 @@
 #include "src/cli/volumes/volume_move.h"
 
 /* Time allowed for leaving, besides moving pods. It covers 30 s for Ingress requests, 75 s for
- * another node to replace this one as a voter (proto/registers.md 4.7), 610 s for pods to stop, and
+ * another node to replace this one as a voter (proto/registers.md 4.7), 640 s for pods to stop, and
  * a margin of 20 s. */
-#define STOP_MS 735000
+#define STOP_MS 765000
 /* The default and the maximum of --timeout. */
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000

@@ -3,7 +3,6 @@
  * It announces its departure. A taint in its member record signals phases 1 and 2. */
 
 #include "base/bytes.h"
-#include "base/minmax.h"
 #include "controllers/csi.h"
 #include "controllers/lease_stops.h"
 #include "placement/eligibility.h"
@@ -14,9 +13,9 @@
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"
 
-/* The least time for local pods to stop, which also covers the release of their volumes and
- * leases. */
-#define STOP_MS_MIN 30000
+/* Time for local pods to stop after their grace periods. It covers the seconds that preStop hooks
+ * and sidecars add, and the release of volumes and leases. */
+#define RELEASE_MS 30000
 /* Timeout for handing over the vote. It allows 5 s for a new node to become eligible, and 60 s for
  * one roster change. */
 #define HANDOVER_MS 75000
@@ -148,8 +147,7 @@ static void stop_rest(struct core *core)
     core->leaving = view.leaving = true;
     const uint64_t grace_ms = control_stop_all(core->control, &view, &core->control_output);
     core->leave.step = LEAVE_STOPPING;
-    core->leave.until_boot_ms =
-        core->now.boot_ms + CONTROL_DRAIN_MS_MAX + max_u64(grace_ms, STOP_MS_MIN);
+    core->leave.until_boot_ms = core->now.boot_ms + CONTROL_DRAIN_MS_MAX + grace_ms + RELEASE_MS;
 }
 
 void leaving_tick(struct core *core)

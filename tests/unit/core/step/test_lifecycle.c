@@ -263,9 +263,9 @@ START_TEST(a_departure_is_acknowledged_and_observed)
         &c, 0,
         &(struct event){.kind = EVENT_REQUEST,
                         .request = {.verb = CORE_LEAVE, .ack_timeout_ms = 10000, .id = request}});
-    /* In this fixture, pods never become Ready or exit. They get 10 s to move and 40 s to stop,
+    /* In this fixture, pods never become Ready or exit. They get 10 s to move and 70 s to stop,
      * after the node has handed over its vote. */
-    cluster_run(&c, 50000);
+    cluster_run(&c, 80000);
     ck_assert_ptr_null(cluster_response(&c, request));
     cluster_run(&c, 5000);
     ck_assert_ptr_nonnull(cluster_response(&c, request));

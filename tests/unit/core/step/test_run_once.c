@@ -350,9 +350,11 @@ START_TEST(a_leaving_node_waits_for_a_grace_period_of_at_most_ten_minutes)
     const struct core_request request = {.id = ++c.requests, .verb = CORE_LEAVE};
     c.pods_run = false;
     cluster_step(&c, 0, &(struct event){.kind = EVENT_REQUEST, .request = request});
-    cluster_run(&c, grace_ms);
+    /* A pod may take 10 s to leave the endpoints. After its grace period, a container with a
+     * preStop hook and a sidecar get 2 s each. */
+    cluster_run(&c, 10000 + grace_ms + 4000);
     ck_assert_ptr_null(cluster_response(&c, request.id));
-    cluster_run(&c, 15000);
+    cluster_run(&c, 30000);
     ck_assert_ptr_nonnull(cluster_response(&c, request.id));
 }
 END_TEST
