@@ -108,7 +108,9 @@ uint64_t control_stop_all(struct control *control, const struct control_view *vi
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     WORKLOADS_FOREACH (workload, control, "")
         WORKLOAD_PODS_FOREACH (pod, workload) {
-            if (pod->grace_ms > LEAVING_GRACE_MS_MAX && pod_is_stopping(pod))
+            /* A pod that has yet to leave the endpoints is stopped afterward. */
+            if (pod->grace_ms > LEAVING_GRACE_MS_MAX && pod_is_stopping(pod) &&
+                pod->drained_boot_ms == BOOT_MS_NEVER)
                 effects_pod_stop(output->effects, pod->uid, LEAVING_GRACE_MS_MAX, reason);
             pod->grace_ms = min_u64(pod->grace_ms, LEAVING_GRACE_MS_MAX);
             pod_evict(&ctx, pod, DISRUPTION_EVICTION, reason);

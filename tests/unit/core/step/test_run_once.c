@@ -359,6 +359,30 @@ START_TEST(a_leaving_node_waits_for_a_grace_period_of_at_most_ten_minutes)
 }
 END_TEST
 
+START_TEST(a_leaving_node_lets_a_terminating_pod_leave_the_endpoints)
+{
+    start(1, false);
+    apply(0, "services/default/s",
+          "{apiVersion: v1, kind: Service, metadata: {name: s}, spec: {selector: {a: b}, "
+          "ports: [{port: $}]}}",
+          "80");
+    apply(0, POD,
+          "{apiVersion: v1, kind: Pod, metadata: {name: p, labels: {a: b}}, spec: {"
+          "terminationGracePeriodSeconds: $, " CONTAINERS "}}",
+          "86400");
+    c.pods_run = false;
+    cluster_write(&c, 0, CORE_DELETE, POD, "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 200);
+    ck_assert_uint_eq(c.peers[0].pods_stopped, 0);
+    const struct core_request request = {.id = ++c.requests, .verb = CORE_LEAVE};
+    cluster_step(&c, 0, &(struct event){.kind = EVENT_REQUEST, .request = request});
+    cluster_run(&c, 200);
+    ck_assert_uint_eq(c.peers[0].pods_stopped, 0);
+    cluster_run(&c, 2000);
+    ck_assert_uint_eq(c.peers[0].pods_stopped, 1);
+}
+END_TEST
+
 START_TEST(a_pod_fails_when_its_node_is_banned)
 {
     start(3, false);
@@ -882,6 +906,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_leaving_node_waits_until_a_pod_that_cannot_move_has_stopped, 0, 2);
     tcase_add_loop_test(tcase, a_leaving_node_waits_for_a_grace_period_of_at_most_ten_minutes, 0,
                         2);
+    tcase_add_test(tcase, a_leaving_node_lets_a_terminating_pod_leave_the_endpoints);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);
     tcase_add_loop_test(tcase, a_node_that_returns_from_a_partition_fails_no_pod, 0, 2);
