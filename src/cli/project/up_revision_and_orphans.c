@@ -173,9 +173,18 @@ static const struct up_service *find_successor(const struct up *up, const json_t
     return NULL;
 }
 
+/* Returns the workload that the service has now, which may be of another kind, or NULL. */
+static const json_t *find_present(const struct up_service *service, const json_t *orphans)
+{
+    JSON_ARRAY_FOREACH (orphan, orphans)
+        if (service->live == NULL && project_is_same_service(orphan, service->compose->workload))
+            return orphan;
+    return service->live;
+}
+
 /* Returns true if a service other than `successor` is about to get something that the orphan has,
  * as after a rename, or is no longer meant to be isolated by it. */
-static bool is_in_the_way(const struct up *up, const json_t *orphan,
+static bool is_in_the_way(const struct up *up, const json_t *orphans, const json_t *orphan,
                           const struct up_service *successor)
 {
     json_auto_t *held = holdings_of(orphan);
@@ -184,7 +193,7 @@ static bool is_in_the_way(const struct up *up, const json_t *orphan,
         if (&up->services[i] == successor)
             continue;
         json_auto_t *wanted = holdings_of(up->services[i].compose->workload);
-        json_auto_t *shared = holdings_of(up->services[i].live);
+        json_auto_t *shared = holdings_of(find_present(&up->services[i], orphans));
         JSON_OBJECT_FOREACH (key, unused, held)
             is_needed |=
                 json_object_get(wanted, key) != NULL && json_object_get(shared, key) == NULL;
@@ -226,7 +235,7 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
     json_auto_t *early = json_array(), *late = json_array();
     JSON_ARRAY_FOREACH (orphan, orphans) {
         const struct up_service *successor = find_successor(up, orphan);
-        if (is_in_the_way(up, orphan, successor))
+        if (is_in_the_way(up, orphans, orphan, successor))
             json_array_append(early, orphan);
         else
             json_array_append(successor != NULL ? successor->superseded : late, orphan);
