@@ -237,7 +237,7 @@ static void mount_claim(struct service *service, const char *from, struct mount 
         service,
         (struct manifest){.name = name, .origin = json_text(holder), .annotations = annotations},
         NULL, &mount, path);
-    if (service->kind != SERVICE_DAEMON_SET)
+    if (service->kind != SERVICE_DAEMON_SET && !mount.read_only)
         source_note_as(service->source, COPY_NOTE, path,
                        "what is written to %s is kept in the volume %s; `shoal cp %s: .` fetches "
                        "it; add :ro if no service writes there",
