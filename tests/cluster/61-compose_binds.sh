@@ -212,7 +212,7 @@ case_a_rollback_restores_what_a_partial_checkout_has_deleted() {
 
 # A reader's old pod outlives a failed update, whose pod has changed the files of both.
 case_undoing_a_failed_update_restores_a_readers_files() {
-    local dir=$MACHINES_DIR/shared/one
+    local dir=$MACHINES_DIR/shared/one undo
     given_compose_editor
     compose_write one <<'YAML'
 services:
@@ -225,14 +225,19 @@ YAML
     mkdir "$dir/conf"
     echo good >"$dir/conf/a"
     _binds up
+    [[ $(_binds up --verbose 2>&1) != *'app.volumes'*'/conf is kept'* ]] || fail "the note asks for :ro again"
     echo bad >"$dir/conf/a"
     expect_fail 1 _binds up --timeout 10s
     expect_equal "the file after the reversal" good "$(_binds_show 'cat /conf/a')"
-    expect_fail 1 _binds up --timeout 10s --keep-failed
-    expect_equal "the file of the failed version" bad "$(_binds_show 'cat /conf/a')"
-    echo good >"$dir/conf/a"
-    _binds up
-    expect_equal "the file after the next up" good "$(_binds_show 'cat /conf/a')"
+    for undo in up 'rollback app' 'restart app'; do
+        echo bad >"$dir/conf/a"
+        expect_fail 1 _binds up --timeout 10s --keep-failed
+        expect_equal "the file of the failed version" bad "$(_binds_show 'cat /conf/a')"
+        echo good >"$dir/conf/a"
+        # shellcheck disable=SC2086 # A command and its operand.
+        _binds $undo
+        expect_equal "the file after $undo" good "$(_binds_show 'cat /conf/a')"
+    done
 }
 
 case_a_checkout_without_nested_data_deletes_none() {

@@ -411,24 +411,6 @@ static int apply_rollout(struct up *up, const struct up_service *service, json_t
     return apply_own(up, workload, ret_applied, error);
 }
 
-/* A rollout that has not finished may have changed the files in a PVC that older pods mount too.
- * Returning to their template would keep those pods, and only a new pod brings its files back. */
-static bool may_keep_pods_with_other_files(const struct up_service *service)
-{
-    const json_t *manifest = service->compose->workload, *live = service->live;
-    json_auto_t *next = json_deep_copy(live);
-    if (field_number(live, "status.replicas", 0) <= field_number(live, "status.updatedReplicas", 0))
-        return false;
-    JSON_ARRAY_FOREACH (mount, mounts_list(manifest)) {
-        const char *target = field_text(mount, "mountPath");
-        json_auto_t *copy = mounts_annotation(manifest, MODEL_ANNOTATION_COPY_FILES, target);
-        if (copy != NULL && mounts_share_directory(manifest, target, live, target) &&
-            mounts_take_files(next, manifest, target))
-            return true;
-    }
-    return false;
-}
-
 /* Returns a new copy of the manifest with the time of the last restart. A node applies unchanged
  * files again only if that time changes, so a service whose volume has other files needs a new one
  * even if its pods are replaced anyway. Any other keeps its time, or the apply might remove it. */
@@ -438,7 +420,8 @@ static json_t *with_restart_time(const struct up *up, const struct up_service *s
     json_t *manifest = json_deep_copy(service->compose->workload);
     const char *time =
         project_annotation(compose_pod_template(service->live), UP_ANNOTATION_RESTARTED);
-    if ((restarts && up_has_other_files(service)) || may_keep_pods_with_other_files(service))
+    if ((restarts && up_has_other_files(service)) ||
+        mounts_may_keep_other_files(service->live, manifest))
         stopping_mark_restart(&up->project, manifest, NULL);
     else if (time[0] != '\0' && project_kind(manifest)->has_rollouts)
         stopping_mark_restart(&up->project, manifest, time);

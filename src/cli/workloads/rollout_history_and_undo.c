@@ -14,8 +14,10 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/table.h"
+#include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/context.h"
 #include "src/cli/project/sharing/up_values.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/workloads/rollout.h"
 
 static const struct cli_option history_options[] = {
@@ -252,8 +254,12 @@ static int plan_undo(struct cli *cli, const struct cli_arguments *arguments,
     json_auto_t *template = model_revision_template(revision);
     if (up_review_template(cli, arguments, subject->client, subject->workload, template, error) < 0)
         return -1;
+    json_auto_t *restored = json_deep_copy(subject->workload);
+    json_object_set(field_at(restored, "spec"), "template", template);
+    if (mounts_may_keep_other_files(subject->workload, restored))
+        stopping_mark_restart(&(struct project){.cli = cli}, restored, NULL);
     *ret_patch = json_pack("[{s:s, s:s, s:O}]", "op", "replace", "path", "/spec/template", "value",
-                           template);
+                           field_at(restored, "spec.template"));
     return 0;
 }
 

@@ -261,7 +261,8 @@ static int send_to_service(const struct up *up, const struct up_service *service
     const int result = take_uploaded_files(up, service, next, error);
     if (result < 0 || (result == 0 && overwrites == NULL && !up_has_other_files(service)))
         return result;
-    if (up_has_other_files(service)) /* The node then applies unchanged files again. */
+    /* The node then applies unchanged files again. */
+    if (up_has_other_files(service) || mounts_may_keep_other_files(service->live, next))
         stopping_mark_restart(&up->project, next, NULL);
     if (request_overwrites(&up->project, next, overwrites, error) < 0)
         return -1;

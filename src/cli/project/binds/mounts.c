@@ -191,3 +191,18 @@ bool mounts_take_files(json_t *to, const json_t *from, const char *target)
                     mounts_annotation(from, MOUNTS_ANNOTATION_IGNORED, target));
     return true;
 }
+
+bool mounts_may_keep_other_files(const json_t *live, const json_t *manifest)
+{
+    json_auto_t *next = json_deep_copy(live);
+    if (field_number(live, "status.replicas", 0) <= field_number(live, "status.updatedReplicas", 0))
+        return false;
+    JSON_ARRAY_FOREACH (mount, mounts_list(manifest)) {
+        const char *target = field_text(mount, "mountPath");
+        json_auto_t *copy = mounts_annotation(manifest, MODEL_ANNOTATION_COPY_FILES, target);
+        if (copy != NULL && mounts_share_directory(manifest, target, live, target) &&
+            mounts_take_files(next, manifest, target))
+            return true;
+    }
+    return false;
+}

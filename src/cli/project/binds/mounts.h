@@ -29,6 +29,10 @@ bool mounts_correspond(const json_t *live, const json_t *manifest, const char *t
 /* Gives the mount at `target` in `to` the files that it has in `from`. Returns false if it had
  * them already. */
 bool mounts_take_files(json_t *to, const json_t *from, const char *target);
+/* Returns true if changing `live` to `manifest` needs a restart. A rollout that has not finished
+ * may have changed the files in a PVC that older pods mount too. Returning to their template would
+ * keep those pods, and only a new pod brings its files back. */
+bool mounts_may_keep_other_files(const json_t *live, const json_t *manifest);
 /* Returns a new reference to the entry for `target` in a pod annotation that maps mounts to values,
  * or NULL. */
 json_t *mounts_annotation(const json_t *workload, const char *key, const char *target);
