@@ -53,14 +53,23 @@ static bool is_new_to_cluster(const struct restore *restore, const struct backup
     return true;
 }
 
-/* A restore has read only the metadata of the live Secret. One that cannot be decrypted is left to
- * the write, like any other Secret. */
-static bool has_other_value(const struct restore *restore, const struct backup_object *object)
+/* Returns why the live API key must stay, or NULL if it has the value of the backup. A restore has
+ * read only the metadata of that Secret so far. */
+static const char *why_keep_live_key(const struct restore *restore,
+                                     const struct backup_object *object)
 {
+    struct error error = ERROR_INIT;
     json_auto_t *live = NULL;
-    return resource_get(restore->client, &model_kind_secret, object->key.namespace_name,
-                        object->key.name, &live, &ERROR_INIT) == 0 &&
-           !json_equal(field_at(object->json, "data"), field_at(live, "data"));
+    if (resource_get(restore->client, &model_kind_secret, object->key.namespace_name,
+                     object->key.name, &live, &error) < 0)
+        return cli_keep(restore->cli,
+                        "the API key may have been replaced, and cannot be read (%s); try again, "
+                        "or revoke it and name it to restore it",
+                        error.message);
+    return json_equal(field_at(object->json, "data"), field_at(live, "data"))
+               ? NULL
+               : "the API key has been replaced; revoke the new one first, and name it to restore "
+                 "it";
 }
 
 /* ---- Tokens */
@@ -110,9 +119,8 @@ const char *restore_keys_why_skip(const struct restore *restore, const struct ba
     if (current == NULL && !object->is_named && find_key_dot(object) != NULL &&
         !is_new_to_cluster(restore, object))
         return "the API key may have been revoked; name it to restore it";
-    if (current != NULL && find_key_dot(object) != NULL && has_other_value(restore, object))
-        return "the API key has been replaced; revoke the new one first, and name it to restore it";
-    return NULL;
+    return current != NULL && find_key_dot(object) != NULL ? why_keep_live_key(restore, object)
+                                                           : NULL;
 }
 
 const char *restore_keys_note(const struct restore *restore, const struct backup_object *object,
