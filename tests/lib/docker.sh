@@ -12,14 +12,18 @@ _docker_packages=docker.io,docker-cli,docker-buildx,iptables,xz-utils,zstd,ca-ce
 DOCKER_MOUNTED=/opt/docker # The chroot as a machine sees it.
 
 # docker_fetch: creates the chroot unless it is cached. This is the only step that needs network access.
-docker_fetch() {
+# Concurrent tests share the cache, so they take turns.
+docker_fetch() (
+    mkdir -p "$SHOAL_CACHE"
+    exec {lock}>>"$DOCKER_ROOT.lock"
+    flock "$lock"
     [[ $(cat -- "$DOCKER_ROOT.packages" 2>/dev/null) != "$_docker_packages" ]] || return 0
     packages_install mmdebstrap debian-archive-keyring
     rm -rf --one-file-system -- "$DOCKER_ROOT" "$DOCKER_ROOT.packages"
     quietly "$SHOAL_CACHE/mmdebstrap-debian13-docker.log" \
         mmdebstrap --variant=apt --include="$_docker_packages" trixie "$DOCKER_ROOT"
     printf '%s\n' "$_docker_packages" >"$DOCKER_ROOT.packages"
-}
+)
 
 # docker_share MACHINE DIRECTORY TARGET: mounts a directory of the host at TARGET in a running machine. mount(2) cannot
 # bind across mount namespaces, so this uses open_tree(2) and move_mount(2).
