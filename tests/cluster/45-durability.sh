@@ -205,6 +205,26 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     machine_exec "$spare" shoal admin state save /var/lib/shoal/second --data-dir /var/lib/shoal
 }
 
+# Follows "Restore a whole cluster" in docs/how-to/backup-file.md.
+case_a_restored_cluster_takes_over_after_other_nodes_have_joined() {
+    discard_cluster
+    machines_make 4
+    cluster_start 2
+    machine_exec m1 shoal admin state save /var/lib/shoal/saved --with-keys
+    machine_power_off m1
+    machine_power_off m2
+    cp -- "$(machine_dir m1)/disk/var-lib-shoal/saved" "$(machine_dir m3)/disk/var-lib-shoal/"
+    machine_exec m3 shoal admin state restore /var/lib/shoal/saved
+    machine_agent_start m3
+    cluster_await_agent m3
+    cluster_share_token m3
+    machine_agent_start m4 --join "$(machine_address m3)" --token-file /etc/shoal/token
+    cluster_await_agent m4
+    expect_soon 30 "the takeover" machine_exec m3 shoal node remove m1 m2 --node-is-off
+    expect_soon 20 "leases work" machine_exec m4 shoal lease list
+    discard_cluster
+}
+
 case_secrets_whose_key_is_lost_are_restored_or_rewritten() {
     local name
     discard_cluster

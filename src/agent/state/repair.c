@@ -68,6 +68,14 @@ struct disk_edit repair_omit_identity(struct disk_batch *changes)
                               .changes = changes};
 }
 
+void repair_keep_roster(struct disk *disk, struct disk_batch *changes)
+{
+    const struct bytes roster_key = bytes_of_string("r");
+    buf_auto_t roster = BUF_INIT;
+    if (disk_get(disk, DISK_REGISTERS, roster_key, &roster, &ERROR_INIT) == 0)
+        disk_batch_put(changes, DISK_REGISTERS, roster_key, bytes_of_buf(&roster));
+}
+
 /* ---- The report */
 
 static void read_reports(const char *data_dir, struct buf *ret_text)
@@ -300,15 +308,11 @@ static int check_startable(struct disk *disk, uint32_t lost, struct error *error
                                          : "");
 }
 
-/* Returns the tables to empty. The roster holds no vote. Without it, a node with peers would accept
- * all writes, and could found a second one. */
+/* Returns the tables to empty. */
 static uint32_t start_as_new_node(const struct repair *repair)
 {
-    const struct bytes roster_key = bytes_of_string("r");
-    buf_auto_t roster = BUF_INIT;
-    if (repair->has_peers &&
-        disk_get(repair->disk, DISK_REGISTERS, roster_key, &roster, &ERROR_INIT) == 0)
-        disk_batch_put(repair->changes, DISK_REGISTERS, roster_key, bytes_of_buf(&roster));
+    if (repair->has_peers)
+        repair_keep_roster(repair->disk, repair->changes);
     return repair_omit_identity(repair->changes).tables_emptied;
 }
 

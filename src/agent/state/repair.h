@@ -15,5 +15,8 @@ bool repair_read_summary(const char *data_dir, struct buf *ret_summary);
 
 /* Returns an edit that removes the node-specific state and keeps the cluster state. */
 struct disk_edit repair_omit_identity(struct disk_batch *changes);
+/* Makes that edit keep the roster of `disk`, which holds no vote. A node that has peers but no
+ * roster accepts all writes, and cannot take over from lost voters while another node is up. */
+void repair_keep_roster(struct disk *disk, struct disk_batch *changes);
 
 #endif

@@ -230,6 +230,25 @@ static bool is_disk_of(const char *data_dir, uint64_t node)
     return !search.has_outdated_volume && (search.found || read_node_id(path) == node);
 }
 
+static bool count_member(void *context, struct bytes key, struct bytes value)
+{
+    size_t *count = context;
+    return ++*count < 2;
+}
+
+/* Returns the edit that turns the backup into the state of a new node. */
+static struct disk_edit as_new_node(const char *file, struct disk_batch *changes)
+{
+    struct disk *disk = NULL;
+    size_t members_count = 0;
+    if (disk_open_backup(file, &disk, &ERROR_INIT) == 0) /* The restore reports a failure. */
+        (void)disk_each(disk, DISK_MEMBERS, count_member, &members_count, &ERROR_INIT);
+    if (members_count > 1)
+        repair_keep_roster(disk, changes);
+    disk_close(disk);
+    return repair_omit_identity(changes);
+}
+
 int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,
                     struct buf *ret_undecryptable, struct error *error)
 {
@@ -240,7 +259,7 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
         *new_identity = true;
     struct disk_batch *changes = disk_batch_new();
     if (*new_identity)
-        restore.edit = repair_omit_identity(changes);
+        restore.edit = as_new_node(file, changes);
     int result = volume_distrust_records(directory, error) < 0
                      ? -1
                      : disk_restore_backup(directory, &restore, error);
