@@ -130,8 +130,12 @@ def was_preempted(case):
     """On both sides, a new pod of higher priority has taken a node from the workload."""
     def priority(pod):
         return PRIORITIES.get(case.step.model.templates.get(pod[:2], {}).get('priority'), 0)
-    return all(any(other.new and other.node == pod.node and priority(other) > priority(pod) and pod._replace(new='') not in pods_of(side.after)
-                   for pod in pods_of(side.before, case.name, RUNNING) for other in pods_of(side.after))
+
+    def stopped(side):
+        """Pods on one node can be equal, so they are counted."""
+        return Counter(pod._replace(new='') for pod in pods_of(side.before, case.name, RUNNING)) - Counter(pods_of(side.after))
+    return all(any(other.new and other.node == pod.node and priority(other) > priority(pod)
+                   for pod in stopped(side) for other in pods_of(side.after))
                for side in (case.step.kubernetes, case.step.shoal))
 
 
