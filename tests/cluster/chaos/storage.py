@@ -224,24 +224,27 @@ DAMAGES = ('flipped bit', 'truncated pack', 'lost pack', 'lost index', 'damaged 
 
 
 def _damage(repository, random, damage):
+    """Returns the path of the damaged file, and its earlier contents."""
     directory = {'lost index': 'index', 'damaged snapshot': 'snapshots'}.get(damage, 'data')
     paths = sorted(path for path in (repository / directory).rglob('*') if path.is_file())
     path = max(paths, key=lambda path: path.stat().st_mtime_ns)  # An old pack may be unused.
     journal.detail(f'{damage}: {path.relative_to(STORAGE)}')
+    original = path.read_bytes()
     if damage.startswith('lost'):
         path.unlink()
     elif damage == 'truncated pack':
         os.truncate(path, path.stat().st_size // 2)
     else:
-        contents = bytearray(path.read_bytes())
+        contents = bytearray(original)
         contents[random.randrange(len(contents))] ^= 1
         path.write_bytes(contents)
+    return path, original
 
 
 def damaged_repository(cluster, random, damage=None):
-    """Shoal reports the damage, the next backup is complete, and the damaged ones expire."""
+    """Shoal reports the damage, and the next backup is complete. The damaged ones expire, or work again once the file is back."""
     repository, node = _back_up(cluster, random), cluster.client.node
-    _damage(repository, random, damage or random.choice(DAMAGES))
+    path, original = _damage(repository, random, damage or random.choice(DAMAGES))
     if node.shoal('backup', 'verify').ok:
         raise journal.Failure('the verification found no damage')
     journal.expect('status reports the damage', lambda: 'is damaged' in node.shoal('status', quiet=True).output, RECOVERY_S)
@@ -250,5 +253,10 @@ def damaged_repository(cluster, random, damage=None):
     cluster.must('restore', '--backup', 'latest', 'pvc/data', '--snapshot', backup['id'], '--as', claim)
     _expect_same_as_restic(cluster, repository, backup, claim)
     cluster.must('delete', 'pvc', claim)
+    # Requested backups expire neither a scheduled one nor an unreadable snapshot, whose files Shoal awaits for two weeks.
+    if 'unless their files are back' in node.shoal('backup', 'run').output:
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(original)
+        cluster.must('backup', 'verify')
     cluster.must('backup', 'run')
     _expect_intact(repository)
