@@ -46,12 +46,6 @@ static void write_peers(const struct agent *agent, const struct buf *text)
         (void)unlink(new_path);
 }
 
-static bool count_member(void *context, struct bytes key, struct bytes value)
-{
-    size_t *count = context;
-    return ++*count < 2;
-}
-
 size_t peer_file_list(const struct agent *agent,
                       struct address ret_peers[static PEER_FILE_PEERS_MAX])
 {
@@ -71,10 +65,7 @@ size_t peer_file_list(const struct agent *agent,
 void peer_file_load(struct agent *agent)
 {
     static_assert(PEER_FILE_PEERS_MAX <= CORE_SEEDS_MAX, "every peer can be a seed");
-    struct error ignored = ERROR_INIT;
-    size_t members_count = 0;
-    (void)disk_each(agent->disk, DISK_MEMBERS, count_member, &members_count, &ignored);
-    if (agent->options->join_count > 0 || members_count > 1)
+    if (agent->options->join_count > 0 || disk_count(agent->disk, DISK_MEMBERS) > 1)
         return;
     agent->seeds_count = peer_file_list(agent, agent->seeds);
     if (agent->seeds_count > 0)

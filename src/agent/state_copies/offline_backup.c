@@ -230,20 +230,12 @@ static bool is_disk_of(const char *data_dir, uint64_t node)
     return !search.has_outdated_volume && (search.found || read_node_id(path) == node);
 }
 
-static bool count_member(void *context, struct bytes key, struct bytes value)
-{
-    size_t *count = context;
-    return ++*count < 2;
-}
-
 /* Returns the edit that turns the backup into the state of a new node. */
 static struct disk_edit as_new_node(const char *file, struct disk_batch *changes)
 {
     struct disk *disk = NULL;
-    size_t members_count = 0;
-    if (disk_open_backup(file, &disk, &ERROR_INIT) == 0) /* The restore reports a failure. */
-        (void)disk_each(disk, DISK_MEMBERS, count_member, &members_count, &ERROR_INIT);
-    if (members_count > 1)
+    /* If the file cannot be opened, the restore reports that. */
+    if (disk_open_backup(file, &disk, &ERROR_INIT) == 0 && disk_count(disk, DISK_MEMBERS) > 1)
         repair_keep_roster(disk, changes);
     disk_close(disk);
     return repair_omit_identity(changes);
