@@ -205,14 +205,16 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     machine_exec "$spare" shoal admin state save /var/lib/shoal/second --data-dir /var/lib/shoal
 }
 
-# Follows "Restore a whole cluster" in docs/how-to/backup-file.md.
-case_a_restored_cluster_takes_over_after_other_nodes_have_joined() {
+# Follows "Restore a whole cluster" in docs/how-to/backup-file.md, for a cluster of $1 nodes.
+_restore_and_take_over() {
+    local -a lost
+    local name
     discard_cluster
     machines_make 4
-    cluster_start 2
+    cluster_start "$1"
+    mapfile -t lost < <(cluster_names)
     machine_exec m1 shoal admin state save /var/lib/shoal/saved --with-keys
-    machine_power_off m1
-    machine_power_off m2
+    for name in "${lost[@]}"; do machine_power_off "$name"; done
     cp -- "$(machine_dir m1)/disk/var-lib-shoal/saved" "$(machine_dir m3)/disk/var-lib-shoal/"
     machine_exec m3 shoal admin state restore /var/lib/shoal/saved
     machine_agent_start m3
@@ -220,10 +222,12 @@ case_a_restored_cluster_takes_over_after_other_nodes_have_joined() {
     cluster_share_token m3
     machine_agent_start m4 --join "$(machine_address m3)" --token-file /etc/shoal/token
     cluster_await_agent m4
-    expect_soon 30 "the takeover" machine_exec m3 shoal node remove m1 m2 --node-is-off
+    expect_soon 30 "the takeover" machine_exec m3 shoal node remove "${lost[@]}" --node-is-off
     expect_soon 20 "leases work" machine_exec m4 shoal lease list
     discard_cluster
 }
+case_a_restored_cluster_takes_over_after_other_nodes_have_joined() { _restore_and_take_over 2; }
+case_a_restored_single_node_takes_over_after_another_has_joined() { _restore_and_take_over 1; }
 
 case_secrets_whose_key_is_lost_are_restored_or_rewritten() {
     local name

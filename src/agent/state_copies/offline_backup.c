@@ -230,12 +230,13 @@ static bool is_disk_of(const char *data_dir, uint64_t node)
     return !search.has_outdated_volume && (search.found || read_node_id(path) == node);
 }
 
-/* Returns the edit that turns the backup into the state of a new node. */
+/* Returns the edit that turns the backup into the state of a new node. Every stored member becomes
+ * its peer, including the node that has saved the backup. */
 static struct disk_edit as_new_node(const char *file, struct disk_batch *changes)
 {
     struct disk *disk = NULL;
     /* If the file cannot be opened, the restore reports that. */
-    if (disk_open_backup(file, &disk, &ERROR_INIT) == 0 && disk_count(disk, DISK_MEMBERS) > 1)
+    if (disk_open_backup(file, &disk, &ERROR_INIT) == 0 && disk_count(disk, DISK_MEMBERS) > 0)
         repair_keep_roster(disk, changes);
     disk_close(disk);
     return repair_omit_identity(changes);
