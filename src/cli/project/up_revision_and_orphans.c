@@ -188,6 +188,10 @@ static bool is_in_the_way(const struct up *up, const json_t *orphans, const json
                           const struct up_service *successor)
 {
     json_auto_t *held = holdings_of(orphan);
+    /* What the successor keeps is shared with the other service, not handed over to it. */
+    json_auto_t *kept = holdings_of(successor != NULL ? successor->compose->workload : NULL);
+    JSON_OBJECT_FOREACH (key, unused, kept)
+        json_object_del(held, key);
     bool is_needed = false;
     for (size_t i = 0; i < up->services_count; i++) {
         if (&up->services[i] == successor)

@@ -241,6 +241,24 @@ START_TEST(jobs_that_share_a_volume_run_until_their_deployments_can_start)
 }
 END_TEST
 
+START_TEST(a_job_runs_on_although_a_new_service_shares_its_volume)
+{
+    static const char file[] =
+        "services:\n"
+        "  migrate: {image: 'img/migrate:%d'}\n"
+        "  api: {image: 'img/api:1', %s, volumes: ['data:/data'],\n"
+        "        depends_on: {migrate: {condition: service_completed_successfully}}}\n"
+        "  db: {image: 'img/db:1', volumes: ['data:/data'], profiles: [%s]}\n"
+        "volumes: {data: {}}";
+    write_project(file, 1, "deploy: {mode: replicated-job}", "tools");
+    SHOAL(1, "up");
+    write_project(file, 2, "restart: on-failure", "");
+    failing_image = "img/migrate:2";
+    EXPECT_NO_MATCH(FAILS("up"), "service api deleted");
+    EXPECT_MATCH(SHOAL(1, "get jobs -o name"), "job.batch/api");
+}
+END_TEST
+
 START_TEST(a_rollback_continues_if_only_the_earlier_migration_fails)
 {
     write_project(WITH_MIGRATION, 1, 1);
@@ -350,6 +368,7 @@ int main(void)
     tcase_add_test(tcase, a_reversal_names_the_migration_that_it_does_not_undo);
     tcase_add_test(tcase, a_job_runs_until_its_deployment_can_start);
     tcase_add_test(tcase, jobs_that_share_a_volume_run_until_their_deployments_can_start);
+    tcase_add_test(tcase, a_job_runs_on_although_a_new_service_shares_its_volume);
     tcase_add_test(tcase, a_rollback_continues_if_only_the_earlier_migration_fails);
     tcase_add_test(tcase, restart_waits_until_the_service_listens);
     tcase_add_test(tcase, a_reversal_waits_until_the_service_listens);
