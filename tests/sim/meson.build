@@ -97,6 +97,7 @@ foreach name, options : {
   'read-lost-after-a-restart': '--nodes 4 --seed 26507368900107 --duration 200 --slow --no-faults --linger',
   'restart-on-a-slow-cpu': '--nodes 4 --seed 47 --duration 200 --slow --no-faults',
   'broken-repair': '--nodes 4 --seed 3107 --edits',
+  'old-template-requested-in-passing': '--nodes 5 --seed 64368720600109 --duration 30 --loss 1 --faults one-way,drift,lost-disk,all-restart,slow-sync --edits --linger',
   'broken-pod-below-partition': '--nodes 4 --seed 3191 --edits',
   'freed-room-taken-before-preemption': '--nodes 3 --seed 21910768210459 --duration 60 --queue',
   'shares-above-the-capacity': '--nodes 4 --seed 21910768220125 --duration 60 --queue',

@@ -218,6 +218,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     admission_sim_free(sim);
     backoff_free(sim);
     durability_free(sim);
+    finished_rollouts_free(sim);
     intern_free(sim->shared);
     stats_free(sim);
     mem_free(sim);

@@ -131,6 +131,7 @@ struct sim_pod {
 RB_HEAD(sim_pods, sim_pod);
 
 RB_HEAD(sim_finished_rollouts, sim_finished);
+RB_HEAD(sim_template_writes, sim_template_write);
 
 /* A UID that this node has seen deleted (invariant 7). */
 struct sim_uid {
@@ -282,6 +283,7 @@ struct sim {
     uint64_t disturbed_ms, sampled_ms; /* See causes/disturbances.c. */
     struct sim_backoff *backoff;
     struct sim_durability *durability;
+    struct sim_template_writes template_writes; /* See checks/finished_rollouts.c. */
     struct stats *stats;
     bool no_seeds;          /* Agents start without seeds. */
     uint32_t address_shift; /* Node N has the first address of node N + `address_shift`. */
@@ -693,12 +695,15 @@ void check_starts_free(struct sim_node *node);
 /* ---- checks/finished_rollouts.c */
 /* Call after each step of the node. */
 void finished_rollouts_sample(struct sim *sim, struct sim_node *node);
+/* Call when an object changes on the node. */
+void finished_rollouts_note_object(struct sim *sim, struct sim_node *node, const char *key);
 /* Call when a pod starts. */
 void finished_rollouts_check(struct sim *sim, struct sim_node *node,
                              const struct wire_assignment *pod);
 /* Returns the hash of the last template that the node knows to be rolled out, or 0. */
 uint64_t finished_rollouts_last(struct sim_node *node, const uint8_t uid[static 16]);
 void finished_rollouts_forget(struct sim_node *node);
+void finished_rollouts_free(struct sim *sim);
 
 /* ---- checks/replication.c */
 void check_object(struct sim *sim, struct sim_node *node, const char *key);

@@ -28,6 +28,26 @@ struct sim_finished {
 
 TREE_GENERATE_BY_ARRAY(sim_finished_rollouts, sim_finished, link, uid)
 
+/* The latest write of a workload with one template, on any node. */
+struct sim_template_write {
+    RB_ENTRY(sim_template_write) link;
+    uint8_t uid[16];
+    uint64_t template_hash, hlc;
+};
+
+TREE_GENERATE_BY(sim_template_writes, sim_template_write, link,
+                 a->template_hash != b->template_hash
+                     ? (a->template_hash < b->template_hash ? -1 : 1)
+                     : memcmp(a->uid, b->uid, sizeof(a->uid)))
+
+static struct sim_template_write *find_write(struct sim *sim, const uint8_t uid[static 16],
+                                             uint64_t template_hash)
+{
+    struct sim_template_write probe = {.template_hash = template_hash};
+    memcpy(probe.uid, uid, sizeof(probe.uid));
+    return RB_FIND(sim_template_writes, &sim->template_writes, &probe);
+}
+
 static struct sim_finished *find_finished(struct sim_node *node, const uint8_t uid[static 16])
 {
     struct sim_finished probe;
@@ -102,21 +122,35 @@ void finished_rollouts_sample(struct sim *sim, struct sim_node *node)
         sample_workload(node, object);
 }
 
-/* A user may return to an old template. The plan for that edit can reach a node before the edit
- * does, and the node then takes the same template from the old version that it has retained. */
-static bool is_requested_again(const struct sim *sim, const struct wire_assignment *pod,
+void finished_rollouts_note_object(struct sim *sim, struct sim_node *node, const char *key)
+{
+    if (sim->options.nodes > SIM_SMALL_NODES || (!string_has_prefix(key, "deployments.apps/") &&
+                                                 !string_has_prefix(key, "statefulsets.apps/") &&
+                                                 !string_has_prefix(key, "daemonsets.apps/")))
+        return;
+    const struct store_object *object = core_get(node->core, key);
+    const struct model_workload *spec = MODEL_WORKLOAD_OF(object);
+    if (spec == NULL)
+        return;
+    struct sim_template_write *write = find_write(sim, object->uid, spec->template_hash);
+    if (write == NULL) {
+        write = MEM_NEW(struct sim_template_write);
+        memcpy(write->uid, object->uid, sizeof(write->uid));
+        write->template_hash = spec->template_hash;
+        RB_INSERT(sim_template_writes, &sim->template_writes, write);
+    }
+    write->hlc = max_u64(write->hlc, object->version.hlc);
+}
+
+/* A user may return to an old template. The plan for that edit can reach a node that lacks the
+ * edit, and the node then takes the same template from the old version that it has retained. By
+ * then, a further edit may have replaced that one on all nodes. */
+static bool is_requested_again(struct sim *sim, const struct wire_assignment *pod,
                                uint64_t after_generation)
 {
-    for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct core *core = sim->nodes[i].core;
-        const struct store_object *object =
-            core != NULL ? store_object_by_uid(core_store(core), pod->slot.workload_uid) : NULL;
-        const struct model_workload *spec = object != NULL ? MODEL_WORKLOAD_OF(object) : NULL;
-        if (spec != NULL && spec->template_hash == pod->template_hash &&
-            object->version.hlc > after_generation)
-            return true;
-    }
-    return false;
+    const struct sim_template_write *write =
+        find_write(sim, pod->slot.workload_uid, pod->template_hash);
+    return write != NULL && write->hlc > after_generation;
 }
 
 void finished_rollouts_check(struct sim *sim, struct sim_node *node,
@@ -145,5 +179,14 @@ void finished_rollouts_forget(struct sim_node *node)
     while ((finished = RB_ROOT(&node->finished)) != NULL) {
         RB_REMOVE(sim_finished_rollouts, &node->finished, finished);
         mem_free(finished);
+    }
+}
+
+void finished_rollouts_free(struct sim *sim)
+{
+    struct sim_template_write *write = NULL;
+    while ((write = RB_ROOT(&sim->template_writes)) != NULL) {
+        RB_REMOVE(sim_template_writes, &sim->template_writes, write);
+        mem_free(write);
     }
 }

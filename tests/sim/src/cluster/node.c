@@ -67,6 +67,7 @@ static void notice(struct sim *sim, struct sim_node *node, const struct effect *
         watchers_object_changed(sim, node, key);
         stats_object(sim, node, key);
         absences_check_object(sim, node, key);
+        finished_rollouts_note_object(sim, node, key);
     } else if (effect->table == EFFECT_TABLE_ASSIGNMENT) {
         if (sim->on_assignment != NULL)
             sim->on_assignment(sim, node, effect->key);
