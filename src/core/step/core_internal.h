@@ -25,6 +25,7 @@
 #include "src/core/step/members/outbox.h"
 #include "src/core/step/members/side.h"
 #include "src/core/step/records/state.h"
+#include "src/core/step/registers/roster_reset.h"
 #include "src/core/step/registers/sole_voter.h"
 #include "src/core/step/replication/state.h"
 #include "src/core/step/writes/state.h"
@@ -125,6 +126,7 @@ struct core {
     struct side side;
     struct absences absences;
     struct sole_voter sole_voter;
+    struct roster_check roster_check;
     bool has_no_execute_taints; /* Some placement candidate has a NoExecute taint. */
     size_t unknown_count; /* Members that have not responded yet, or are only presumed dead. */
 

@@ -293,8 +293,10 @@ bool strong_receive(struct core *core, uint64_t node, const struct wire_message 
     if (!core->started)
         return true;
     const bool is_taken = registers_receive(core->registers, core->now, node, message, &output);
-    if (is_taken && message->type == WIRE_MESSAGE_ROSTER)
+    if (is_taken && message->type == WIRE_MESSAGE_ROSTER) {
         sole_voter_heard(core, node);
+        roster_reset_heard(core, node);
+    }
     return is_taken;
 }
 
@@ -356,6 +358,7 @@ void strong_timer(struct core *core)
         log_voter_notice(core);
     }
     sole_voter_timer(core);
+    roster_reset_timer(core);
     registers_timer(core->registers, core->now, &output);
 }
 

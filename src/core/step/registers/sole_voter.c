@@ -16,7 +16,6 @@
 /* The record has the state in one byte, then the peer and both clocks. */
 #define SOLE_VOTER_KEY   EFFECT_META_PREFIX "sole-voter"
 #define SOLE_VOTER_BYTES 25
-#define ROSTER_QUERY_MS  100
 #define ALONE_REFRESH_MS 5000
 #define BRIEF_WAIT_MS    1000
 /* A voter that was voting while its peers were down resumes without waiting if it restarts within
@@ -74,17 +73,12 @@ static size_t count_possible_voters(const struct core *core, uint64_t *ret_only)
     return count;
 }
 
-/* Asks a peer for its roster. A peer normally responds only if its roster is newer, but silence
- * proves nothing here. The query therefore names no origin, as if this node had no roster at
- * all. */
 static void query_possible_voter(struct core *core)
 {
     struct member_view live[MEMBER_PICK_MAX];
-    buf_auto_t payload = BUF_INIT;
     const bool has_live = member_pick(core->members, 1, 0, NULL, NULL, live) == 1;
-    wire_put_roster_query(&payload, &(struct wire_roster_query){.origin = 0});
-    send_to_node(core, has_live ? live[0].node : core->sole_voter.peer, bytes_of_buf(&payload));
-    core->sole_voter.query_boot_ms = core->now.boot_ms + ROSTER_QUERY_MS;
+    core->sole_voter.query_boot_ms =
+        roster_ask_peer(core, has_live ? live[0].node : core->sole_voter.peer);
 }
 
 /* Returns true if the previous agent was voting alone until a moment ago. After a reboot, the boot

@@ -414,6 +414,7 @@ uint64_t cluster_write(struct cluster *cluster, size_t peer, enum core_verb verb
 
 const struct response *cluster_response(const struct cluster *cluster, uint64_t request)
 {
+    ck_assert_uint_lt(request, ARRAY_LENGTH(cluster->responses));
     const struct response *response = &cluster->responses[request];
     return response->request != 0 ? response : NULL;
 }

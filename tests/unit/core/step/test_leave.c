@@ -366,6 +366,53 @@ START_TEST(an_old_voter_yields_as_soon_as_it_is_in_contact)
 }
 END_TEST
 
+static size_t last_without_a_vote(size_t count)
+{
+    size_t peer = count - 1;
+    while (core_is_voter(c.peers[peer].core))
+        peer--;
+    return peer;
+}
+
+/* A node without a vote misses the replacement of the voters that it knows, because it is off, or
+ * because it is cut off. A reset on its return would discard the registers of the new voters. */
+START_TEST(an_outdated_roster_is_not_reset)
+{
+    const size_t count = 6;
+    char off[64] = "";
+    cluster_init(&c, count, 1000);
+    c.keeps_disks = true;
+    for (size_t i = 0; i < count; i++)
+        cluster_start(&c, i);
+    cluster_run(&c, 60000);
+    ck_assert_int_eq(create_register(0), ERROR_NONE);
+    const size_t absent = last_without_a_vote(count);
+    for (size_t i = 0; i < count; i++)
+        cluster_cut(&c, absent, i, i != absent);
+    if (_i == 0)
+        cluster_kill(&c, absent);
+    for (size_t i = 0, lost_count = 0; lost_count < 3; i++) {
+        if (i == absent || !core_is_voter(c.peers[i].core))
+            continue;
+        expect_gone(i, begin_leaving(i, false));
+        snprintf(off + strlen(off), sizeof(off) - strlen(off), "p%zu,", i);
+        lost_count++;
+        cluster_run(&c, 60000);
+    }
+    cluster_run(&c, 1300 * (uint64_t)_i); /* Varies the time until its next periodic query. */
+    for (size_t i = 0; i < count; i++)
+        cluster_cut(&c, absent, i, false);
+    if (_i == 0)
+        cluster_start(&c, absent);
+    for (size_t i = 0; i < 6000; i++) {
+        ck_assert_msg(reset_voters(absent, off)->code == ERROR_CONFLICT, "after %zu ms", 10 * i);
+        c.responses[c.requests--].request = 0; /* The table has too few entries for all of them. */
+        cluster_run(&c, 10);
+    }
+    ck_assert_int_eq(create_register(absent), ERROR_CONFLICT);
+}
+END_TEST
+
 /* The disk of p0. */
 static struct {
     enum effect_table table;
@@ -612,6 +659,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_old_voter_that_starts_isolated_decides_nothing, 0, 2);
     tcase_add_test(tcase, the_only_voter_needs_its_peer_or_the_administrator_after_a_boot);
     tcase_add_loop_test(tcase, an_old_voter_yields_as_soon_as_it_is_in_contact, 0, 3);
+    tcase_add_loop_test(tcase, an_outdated_roster_is_not_reset, 0, 8);
     tcase_add_loop_test(tcase, a_handover_survives_a_partition, 0, 12);
     tcase_add_loop_test(tcase, a_shutdown_hands_over_the_vote, 0, 2);
     tcase_add_loop_test(tcase, a_cordon_moves_the_vote_only_to_a_fit_node, 0, 3);
