@@ -126,7 +126,7 @@ struct core {
     struct side side;
     struct absences absences;
     struct sole_voter sole_voter;
-    struct roster_check roster_check;
+    struct pending_reset pending_reset;
     bool has_no_execute_taints; /* Some placement candidate has a NoExecute taint. */
     size_t unknown_count; /* Members that have not responded yet, or are only presumed dead. */
 

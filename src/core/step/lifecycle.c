@@ -145,6 +145,7 @@ void core_free(struct core *core)
     mem_free(core->digests);
     mem_free(core->problems.items);
     buf_fini(&core->devices);
+    buf_fini(&core->pending_reset.off);
     control_free(core->control);
     registers_free(core->registers);
     datagram_outbox_fini(&core->outbox);

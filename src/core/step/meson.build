@@ -59,6 +59,7 @@ step_lib = static_library('step', files(
     'registers/binding_registers.c',
     'registers/lease_objects.c',
     'registers/registers.c',
+    'registers/roster_check.c',
     'registers/roster_reset.c',
     'registers/sole_voter.c',
     'registers/voters.c',

@@ -162,7 +162,7 @@ static void member_changed(struct core *core, const struct member_output_item *i
         coordinator_members_changed(core, view.record->temporary ? 0 : item->node);
     if (item->status_new == MEMBER_ALIVE && item->status_old != MEMBER_ALIVE) {
         core->absences.has_all_peers = false;
-        roster_reset_peer_returned(core, item->node);
+        roster_reset_announce(core, item->node);
         sole_voter_peer_returned(core);
     }
     /* The assignments of a member that has left are stale at once. So are those of a member that is

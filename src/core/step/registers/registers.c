@@ -287,6 +287,51 @@ void strong_start(struct core *core)
     registers_start(core->registers, core->now, core->alone_at_start, &output);
 }
 
+static void reply_to_reset(struct core *core, uint64_t request, bool is_done, const char *why)
+{
+    reply(core, &(struct register_result){.id = request,
+                                          .outcome = is_done ? REGISTER_DONE : REGISTER_CONFLICT,
+                                          .text = why});
+}
+
+/* A newer roster may arrive during the check, so every call judges the reset again. */
+static void continue_reset(struct core *core)
+{
+    struct pending_reset *reset = &core->pending_reset;
+    struct register_output output = output_of(core);
+    buf_auto_t why = BUF_INIT;
+    if (!reset->is_waiting)
+        return;
+    const enum roster_check_outcome outcome =
+        roster_reset_is_safe(core, bytes_of_buf(&reset->off), &why)
+            ? roster_check_continue(core, &reset->check, &why)
+            : ROSTER_CHECK_FAILED;
+    if (outcome == ROSTER_CHECK_RUNNING)
+        return;
+    reset->is_waiting = false;
+    if (outcome == ROSTER_CHECK_DONE) {
+        sole_voter_confirm(core);
+        registers_reset(core->registers, core->now, &output);
+    }
+    reply_to_reset(core, reset->request, outcome == ROSTER_CHECK_DONE, buf_text(&why));
+}
+
+/* The request's body lists the nodes that are off for good. */
+static void begin_reset(struct core *core, const struct core_request *request)
+{
+    struct pending_reset *reset = &core->pending_reset;
+    if (reset->is_waiting) {
+        reply_to_reset(core, request->id, false, "this node is already taking over. Try again");
+        return;
+    }
+    reset->is_waiting = true;
+    reset->request = request->id;
+    buf_clear(&reset->off);
+    buf_append_bytes(&reset->off, request->body);
+    roster_check_begin(core, &reset->check);
+    continue_reset(core);
+}
+
 bool strong_receive(struct core *core, uint64_t node, const struct wire_message *message)
 {
     struct register_output output = output_of(core);
@@ -295,7 +340,8 @@ bool strong_receive(struct core *core, uint64_t node, const struct wire_message 
     const bool is_taken = registers_receive(core->registers, core->now, node, message, &output);
     if (is_taken && message->type == WIRE_MESSAGE_ROSTER) {
         sole_voter_heard(core, node);
-        roster_reset_heard(core, node);
+        roster_check_heard(&core->pending_reset.check, node);
+        continue_reset(core);
     }
     return is_taken;
 }
@@ -358,7 +404,7 @@ void strong_timer(struct core *core)
         log_voter_notice(core);
     }
     sole_voter_timer(core);
-    roster_reset_timer(core);
+    continue_reset(core);
     registers_timer(core->registers, core->now, &output);
 }
 
@@ -437,21 +483,6 @@ bool core_is_voter(const struct core *core)
     return register_roster_is_voter(registers_roster(core->registers), core->node);
 }
 
-/* The request's body lists the nodes that are off for good. */
-static void reset_voters(struct core *core, const struct core_request *request)
-{
-    struct register_output output = output_of(core);
-    buf_auto_t why = BUF_INIT;
-    const bool is_safe = roster_reset_is_safe(core, request->body, &why);
-    if (is_safe) {
-        sole_voter_confirm(core);
-        registers_reset(core->registers, core->now, &output);
-    }
-    reply(core, &(struct register_result){.id = request->id,
-                                          .outcome = is_safe ? REGISTER_DONE : REGISTER_CONFLICT,
-                                          .text = buf_text(&why)});
-}
-
 void strong_request(struct core *core, const struct core_request *request)
 {
     static const enum register_verb verbs[] = {
@@ -464,7 +495,7 @@ void strong_request(struct core *core, const struct core_request *request)
     ASSERT(request->strong != NULL);
     ASSERT(request->id < OWN_LEASE);
     if (strong->verb == CORE_ROSTER_RESET) {
-        reset_voters(core, request);
+        begin_reset(core, request);
         return;
     }
     const struct register_request register_request = {

@@ -21,7 +21,6 @@
 
 /* Longer lists of names do not fit in a node's problem. */
 #define ADVISED_NAMES_BYTES_MAX 63
-#define ROSTER_QUERY_MS         100
 
 static bool names_voter(struct bytes list, const char *name)
 {
@@ -119,31 +118,13 @@ static bool are_most_voters_running(const struct core *core)
     return 2 * count > roster->voters_count;
 }
 
-/* Returns true while this node waits for the roster of a peer. Voters that seem to be lost may have
- * been replaced while this node was off or cut off. Its reset would then supersede the roster of a
- * working cluster, and discard the leases. */
-static bool awaits_roster(const struct core *core, struct member_view *ret_peer)
-{
-    return core->roster_check.peer != 0 &&
-           member_find(core->members, core->roster_check.peer, ret_peer) &&
-           is_live_status(ret_peer->status) && !are_most_voters_running(core);
-}
-
 bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf *why)
 {
     buf_auto_t names = BUF_INIT;
-    struct member_view peer;
     if (are_most_voters_running(core)) {
         buf_append_text(why, "most voters are running, and a reset would discard their leases. If "
                              "they have just failed, try again when `shoal status` shows that. "
                              "Power off a voter that runs but does not work");
-        return false;
-    }
-    if (awaits_roster(core, &peer)) {
-        buf_append_text(why, "the voters may have been replaced, and node ");
-        buf_append_bytes(why, peer.record->name);
-        buf_append_text(why, " has not yet said which ones it knows. Try again. If this lasts, "
-                             "stop the agent of that node");
         return false;
     }
     if (!needs_confirmation(core, off, &names))
@@ -219,18 +200,7 @@ void roster_reset_advise(const struct core *core, struct buf *message)
                (int)shown_bytes, buf_text(&names));
 }
 
-/* A peer normally responds only if its roster is newer, and silence proves nothing. The query
- * therefore names no origin, as if this node had no roster at all. */
-boot_ms_t roster_ask_peer(struct core *core, uint64_t node)
-{
-    buf_auto_t payload = BUF_INIT;
-    wire_put_roster_query(&payload, &(struct wire_roster_query){.origin = 0});
-    send_to_node(core, node, bytes_of_buf(&payload));
-    return core->now.boot_ms + ROSTER_QUERY_MS;
-}
-
-/* Tells a node about a reset, because an old voter keeps deciding until it knows. */
-static void announce_reset(struct core *core, uint64_t node)
+void roster_reset_announce(struct core *core, uint64_t node)
 {
     const struct register_roster *roster = registers_roster(core->registers);
     if (roster->resets == 0 || !register_roster_is_voter(roster, core->node))
@@ -239,31 +209,6 @@ static void announce_reset(struct core *core, uint64_t node)
     buf_auto_t payload = BUF_INIT;
     wire_put_roster(&payload, &wire);
     send_to_node(core, node, bytes_of_buf(&payload));
-}
-
-void roster_reset_peer_returned(struct core *core, uint64_t node)
-{
-    announce_reset(core, node);
-    if (node != core->node && registers_roster(core->registers)->epoch != 0)
-        core->roster_check.peer = node;
-    roster_reset_timer(core);
-}
-
-void roster_reset_heard(struct core *core, uint64_t node)
-{
-    if (core->roster_check.peer == node)
-        core->roster_check.peer = 0;
-}
-
-/* No deadline is set for a repetition, because probes cause several steps per second anyway. */
-void roster_reset_timer(struct core *core)
-{
-    struct roster_check *check = &core->roster_check;
-    struct member_view peer;
-    if (!awaits_roster(core, &peer))
-        check->peer = 0;
-    else if (core->now.boot_ms >= check->query_boot_ms)
-        check->query_boot_ms = roster_ask_peer(core, check->peer);
 }
 
 int core_require_majority(const struct core *core, struct error *error)

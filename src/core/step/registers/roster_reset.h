@@ -3,14 +3,16 @@
 #define SHOAL_STEP_REGISTERS_ROSTER_RESET_H
 
 #include "base/buf.h"
-#include "base/time.h"
+#include "src/core/step/registers/roster_check.h"
 
 struct core;
 
-/* The question to a peer whether the voters have changed while this node was out of contact. */
-struct roster_check {
-    uint64_t peer; /* The node whose response is awaited, or 0. */
-    boot_ms_t query_boot_ms;
+/* A request for a reset that waits for the rosters of the peers. */
+struct pending_reset {
+    bool is_waiting;
+    uint64_t request;
+    struct buf off; /* The names of the nodes that are off, separated by commas; owned. */
+    struct roster_check check;
 };
 
 /* Returns true if the other voters cannot form a majority again, given that the nodes in the
@@ -18,12 +20,7 @@ struct roster_check {
 bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf *why);
 /* If a takeover would help, ends the sentence in `message` and appends one with the command. */
 void roster_reset_advise(const struct core *core, struct buf *message);
-/* Asks a peer for its roster, even if that is no newer. Returns when to ask again. */
-boot_ms_t roster_ask_peer(struct core *core, uint64_t node);
-/* Call this when a node becomes alive. Either of the two may then have an outdated roster. */
-void roster_reset_peer_returned(struct core *core, uint64_t node);
-/* Call this when a node has sent its roster. */
-void roster_reset_heard(struct core *core, uint64_t node);
-void roster_reset_timer(struct core *core);
+/* Tells a node that has returned about a reset. An old voter keeps deciding until it knows. */
+void roster_reset_announce(struct core *core, uint64_t node);
 
 #endif

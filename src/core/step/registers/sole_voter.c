@@ -12,6 +12,7 @@
 #include "shoal/majority.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/registers/roster_check.h"
 
 /* The record has the state in one byte, then the peer and both clocks. */
 #define SOLE_VOTER_KEY   EFFECT_META_PREFIX "sole-voter"

@@ -252,13 +252,18 @@ START_TEST(a_lost_majority_is_a_problem_until_it_returns)
 }
 END_TEST
 
-static const struct response *reset_voters(size_t peer, const char *off)
+static uint64_t request_reset(size_t peer, const char *off)
 {
     const struct core_register_request reset = {.verb = CORE_ROSTER_RESET};
-    return await(submit(peer, (struct core_request){.verb = CORE_REGISTER,
-                                                    .key = "",
-                                                    .body = {(const uint8_t *)off, strlen(off)},
-                                                    .strong = &reset}));
+    return submit(peer, (struct core_request){.verb = CORE_REGISTER,
+                                              .key = "",
+                                              .body = bytes_of_string(off),
+                                              .strong = &reset});
+}
+
+static const struct response *reset_voters(size_t peer, const char *off)
+{
+    return await(request_reset(peer, off));
 }
 
 /* Returns the list for which the peer would take over, in the form that a reset takes. */
@@ -374,8 +379,8 @@ static size_t last_without_a_vote(size_t count)
     return peer;
 }
 
-/* A node without a vote misses the replacement of the voters that it knows, because it is off, or
- * because it is cut off. A reset on its return would discard the registers of the new voters. */
+/* A node without a vote misses the replacement of the voters that it knows, because it is off,
+ * paused or cut off. A reset on its return would discard the registers of the new voters. */
 START_TEST(an_outdated_roster_is_not_reset)
 {
     const size_t count = 6;
@@ -389,6 +394,7 @@ START_TEST(an_outdated_roster_is_not_reset)
     const size_t absent = last_without_a_vote(count);
     for (size_t i = 0; i < count; i++)
         cluster_cut(&c, absent, i, i != absent);
+    c.peers[absent].is_paused = _i % 2 == 1;
     if (_i == 0)
         cluster_kill(&c, absent);
     for (size_t i = 0, lost_count = 0; lost_count < 3; i++) {
@@ -402,6 +408,7 @@ START_TEST(an_outdated_roster_is_not_reset)
     cluster_run(&c, 1300 * (uint64_t)_i); /* Varies the time until its next periodic query. */
     for (size_t i = 0; i < count; i++)
         cluster_cut(&c, absent, i, false);
+    c.peers[absent].is_paused = false;
     if (_i == 0)
         cluster_start(&c, absent);
     for (size_t i = 0; i < 6000; i++) {
@@ -410,6 +417,37 @@ START_TEST(an_outdated_roster_is_not_reset)
         cluster_run(&c, 10);
     }
     ck_assert_int_eq(create_register(absent), ERROR_CONFLICT);
+}
+END_TEST
+
+/* The other survivor is paused, and still counts as alive when the reset is requested. */
+START_TEST(a_reset_waits_for_the_roster_of_every_live_peer)
+{
+    start(5);
+    for (size_t i = 0; i < 3; i++)
+        cluster_kill(&c, i);
+    cluster_run(&c, 20000);
+    c.peers[3].is_paused = true;
+    const uint64_t first = request_reset(4, "p0,p1,p2");
+    ck_assert_ptr_nonnull(strstr(reset_voters(4, "p0,p1,p2")->text, "already taking over"));
+    cluster_run(&c, 200);
+    ck_assert_ptr_null(cluster_response(&c, first));
+    c.peers[3].is_paused = _i == 1;
+    ck_assert_int_eq(await(first)->code, _i == 1 ? ERROR_CONFLICT : ERROR_NONE);
+    ck_assert(_i == 0 || strstr(await(first)->text, "p3") != NULL);
+}
+END_TEST
+
+START_TEST(a_peer_that_never_sends_a_roster_is_named)
+{
+    start(5);
+    for (size_t i = 0; i < 4; i++)
+        cluster_kill(&c, i);
+    cluster_run(&c, 20000);
+    c.peers[3].disk_stuck = true;
+    cluster_start(&c, 3);
+    cluster_run(&c, 5000);
+    ck_assert_ptr_nonnull(strstr(reset_voters(4, "p0,p1,p2")->text, "node p3 has not said"));
 }
 END_TEST
 
@@ -660,6 +698,8 @@ int main(void)
     tcase_add_test(tcase, the_only_voter_needs_its_peer_or_the_administrator_after_a_boot);
     tcase_add_loop_test(tcase, an_old_voter_yields_as_soon_as_it_is_in_contact, 0, 3);
     tcase_add_loop_test(tcase, an_outdated_roster_is_not_reset, 0, 8);
+    tcase_add_loop_test(tcase, a_reset_waits_for_the_roster_of_every_live_peer, 0, 2);
+    tcase_add_test(tcase, a_peer_that_never_sends_a_roster_is_named);
     tcase_add_loop_test(tcase, a_handover_survives_a_partition, 0, 12);
     tcase_add_loop_test(tcase, a_shutdown_hands_over_the_vote, 0, 2);
     tcase_add_loop_test(tcase, a_cordon_moves_the_vote_only_to_a_fit_node, 0, 3);
