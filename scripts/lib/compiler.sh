@@ -10,6 +10,9 @@ compiler_install() {
     cpu=$(uname -m) platform=linux-${cpu/x86_64/64}
     say "installing GCC $GCC_VERSION from conda-forge"
     packages_conda "$prefix" "gcc_impl_$platform=$GCC_VERSION"
+    # conda-forge's specs add a run-time search path to every link. The sanitizers need it to find their libraries, but a
+    # static PIE that has one crashes before main().
+    sed -i -E 's/%\{!static:(-rpath [^}]*)\}/%{!static:%{!static-pie:\1}}/' "$prefix"/lib/gcc/*/*/specs
     for name in cc gcc; do
         printf '#!/bin/sh\nexec %q --sysroot=/ "$@"\n' "$prefix/bin/$cpu-conda-linux-gnu-gcc" |
             install -D /dev/stdin "$SHOAL_COMPILER_DIR/$name"
