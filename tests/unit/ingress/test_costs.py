@@ -4,6 +4,7 @@
 import contextlib
 import functools
 import os
+import pathlib
 import select
 import signal
 import socket
@@ -11,7 +12,6 @@ import ssl
 import struct
 import subprocess
 import sys
-import timeit
 import unittest
 
 from hostile import ACCEPTED_GROUPS, GROUPS, hello, is_answered, survives_key_updates
@@ -147,8 +147,13 @@ class IngressPort(TlsPort, unittest.TestCase):
         port, process = self.start("rsa:4096")
         self.handshake(port)  # The proxy has enlarged the queue.
         # Emptying the queue takes about 0.1 s, or 0.6 s with one batch in each time slice. The flood has to last for a time
-        # in between, but the speed of a signature differs by a factor of two between versions of OpenSSL.
-        hello_s = min(timeit.repeat(lambda: is_answered(port, hello("a")), number=1, repeat=10))
+        # in between, but the speed of a signature differs by a factor of two between versions of OpenSSL. All of these
+        # are CPU times, which a busy host does not stretch.
+        clock = pathlib.Path(f"/proc/{process.pid}/schedstat")
+        began_ns = int(clock.read_text(encoding="ascii").split()[0])
+        for _ in range(20):
+            self.assertTrue(is_answered(port, hello("a")))
+        hello_s = (int(clock.read_text(encoding="ascii").split()[0]) - began_ns) / 20e9
         with stopped(process):
             flood = [self.connect(port, "127.0.0.2") for _ in range(int(0.5 / hello_s))]
             for link in flood:
