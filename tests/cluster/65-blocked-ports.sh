@@ -34,6 +34,32 @@ case_a_blocked_protocol_stops_no_write_or_lease() {
     done
 }
 
+# A restarted agent does not know the pods of other nodes yet. On a busy host or in a large cluster, learning them takes
+# longer than the API waits.
+case_a_restarted_agent_keeps_its_rules_while_it_catches_up() {
+    local url
+    given_disposable_cluster
+    machine_exec m1 shoal apply -f - <<'YAML'
+{apiVersion: v1, kind: Pod, metadata: {name: far, labels: {app: far}}, spec: {nodeName: m1, terminationGracePeriodSeconds: 1,
+ containers: [{name: web, image: "shoal.example/web:1"}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: far}, spec: {type: NodePort, selector: {app: far}, ports: [{port: 8080, nodePort: 30080}]}}
+YAML
+    url=http://$(machine_address m3):30080/
+    expect_soon 30 "the node port of m3" machine_exec m6 curl -sSf -m 5 "$url"
+    machine_signal m3 agent TERM
+    expect_soon 10 "the agent has ended" eval '! machine_spawned m3 agent'
+    _block m3 "meta l4proto { tcp, udp } th sport 7600 drop; meta l4proto { tcp, udp } th dport 7600"
+    load_begin m6 50 "$url"
+    cluster_agent_start m3
+    sleep 1 # An agent that replaces its rules too early has done so by now.
+    machine_exec m3 nft delete table ip blocked
+    expect_soon 30 "m3 knows the pod" machine_exec m3 shoal wait pod/far --for condition=Ready --timeout 1s
+    expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
+    machine_exec m1 shoal delete service far
+    expect_soon 10 "m3 follows changes again" eval '! machine_exec m6 curl -sSf -m 1 "$url"'
+}
+
 # There are enough namespaces that m3 enforces the quotas of some.
 case_a_blocked_link_stops_no_write_under_a_quota() {
     local number writers=()

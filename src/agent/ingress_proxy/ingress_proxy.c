@@ -40,9 +40,6 @@
 #define ITERATION_US     2000
 #define ITERATION_BYTES  ((size_t)256 << 10)
 #define UNSENT_BYTES_MAX ((size_t)1 << 20)
-/* Maximum time to wait for synchronization with peers before sending a table. Until then, a running
- * proxy has better data than a newly started agent. */
-#define SYNC_TIMEOUT_MS 10000
 /* Retry interval while the process is restarting. */
 #define CONNECT_RETRY_MS 200
 /* Reconnect delay after the proxy closes the connection. It is short because the next proxy process
@@ -217,7 +214,7 @@ static bool is_synced(const struct ingress_proxy *ingress_proxy)
     const struct core *core = ingress_proxy->agent->core;
     return core_synced(core) ||
            (!core_awaits_lost_objects(core) &&
-            agent_now().boot_ms >= ingress_proxy->opened_boot_ms + SYNC_TIMEOUT_MS);
+            agent_now().boot_ms >= ingress_proxy->opened_boot_ms + AGENT_CATCH_UP_MS);
 }
 
 static bool is_handed_over(const struct agent *agent, uint16_t port)

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "network/podnet.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/listeners/api_port_and_certificate.h"
 #include "src/agent/listeners/audit_log.h"
@@ -20,7 +21,7 @@
 #include "src/agent/state/step.h"
 #include "transport/tunnel.h"
 
-/* Interval between checks of whether the API may start accepting clients. */
+/* Interval between checks of whether the agent has synchronized. */
 #define LISTEN_RETRY_MS 20
 /* Maximum time that clients wait for the agent to catch up with its peers. */
 #define SYNC_WAIT_MS 3000
@@ -201,7 +202,6 @@ static void listen_when_synced(struct agent *agent)
     int status = uv_listen((uv_stream_t *)&agent->listeners->socket, 128, on_local);
     agent->serves_api = true;
     api_port_reconcile(agent);
-    services_changed(agent);
     if (status < 0) {
         error_set(&agent->fatal, ERROR_IO, "cannot listen on %s/shoal.sock: %s",
                   agent->options->run_dir, uv_strerror(status));
@@ -209,11 +209,26 @@ static void listen_when_synced(struct agent *agent)
     }
 }
 
+/* An agent that has not synchronized lacks the pods of other nodes, so its rules would refuse
+ * connections that those of the previous agent still forward. After a boot there are no such rules,
+ * and the node's own pods need theirs, so the agent then waits no longer than for its API. */
+static void end_catching_up(struct agent *agent)
+{
+    const bool has_rules = agent->podnet != NULL && podnet_was_adopted(agent->podnet);
+    const bool waited = agent_now().boot_ms >= agent->opened_boot_ms + AGENT_CATCH_UP_MS;
+    if (!agent->is_catching_up || !agent->serves_api ||
+        (has_rules && !waited && !core_synced(agent->core)))
+        return;
+    agent->is_catching_up = false;
+    services_changed(agent);
+}
+
 /* Runs only when the API has a deadline, so that an idle agent is not woken up. */
 static void on_api_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     listen_when_synced(agent);
+    end_catching_up(agent);
     api_tick(agent->api);
     agent_due(agent, WORK_API_DEADLINE);
 }
@@ -225,7 +240,7 @@ void listeners_serve(struct agent *agent)
     api_flush(agent->api);
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     boot_ms_t due_boot_ms = api_deadline(agent->api);
-    if (!agent->serves_api && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
+    if (agent->is_catching_up && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
         due_boot_ms = now_boot_ms + LISTEN_RETRY_MS;
     if (due_boot_ms == BOOT_MS_NEVER) {
         uv_timer_stop(&agent->listeners->api_timer);
@@ -258,7 +273,9 @@ int listeners_open(struct agent *agent, struct error *error)
     if (status < 0)
         return error_set(error, ERROR_IO, "cannot listen on %s: %s", path, uv_strerror(status));
     agent->opened_boot_ms = agent_now().boot_ms;
+    agent->is_catching_up = true;
     listen_when_synced(agent);
+    end_catching_up(agent);
     agent_due(agent, WORK_API_DEADLINE);
     return 0;
 }

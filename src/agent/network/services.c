@@ -287,7 +287,7 @@ static void on_timer(uv_timer_t *timer)
     feed->error = ERROR_INIT;
     /* Keep the frontends that the previous agent process installed until this one has
      * synchronized. */
-    feed->settle = feed->agent->serves_api && !core_awaits_lost_objects(core);
+    feed->settle = !feed->agent->is_catching_up && !core_awaits_lost_objects(core);
     feed->working = true;
     pool_submit(feed->agent->loop, POOL_NETWORK, work, on_worked, feed);
 }

@@ -39,6 +39,7 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     podnet->virtual_bits = config->virtual_bits;
     podnet->watch_fd = -1;
     podnet->has_policies = true;
+    podnet->was_adopted = if_nametoindex(name) != 0;
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
     ASSERT(pthread_mutex_init(&podnet->reviewed_lock, NULL) == 0);
     pool_init(&podnet->pool, UINT32_C(1) << (32 - config->prefix_bits));
@@ -54,6 +55,11 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
         *error = ERROR_INIT; /* Fall back to VXLAN. */
     *ret_podnet = podnet;
     return 0;
+}
+
+bool podnet_was_adopted(const struct podnet *podnet)
+{
+    return podnet->was_adopted;
 }
 
 void podnet_close(struct podnet *podnet)

@@ -158,6 +158,7 @@ struct podnet {
     int wireguard_index; /* 0 if the kernel lacks WireGuard. */
     uint8_t private_key[PODNET_KEY_BYTES], public_key[PODNET_KEY_BYTES];
     bool encrypts, behind_nat;
+    bool was_adopted;
     bool synced; /* The nftables table matches `published`. */
     /* Counter values at the last check: packets that pods sent, and packets that left the host. */
     uint64_t tried_count, left_count;

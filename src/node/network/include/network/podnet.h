@@ -67,6 +67,9 @@ int podnet_parse_cidr(const char *text, struct address *ret_subnet, uint8_t *ret
  * podnet_sync(). */
 int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
                 struct error *error);
+/* Returns true if podnet_open() found the gateway device of a previous agent, unlike after a boot.
+ */
+bool podnet_was_adopted(const struct podnet *podnet);
 /* Returns true if the host has a route, other than the default, to any part of the subnet. Takes
  * milliseconds with thousands of routes. */
 bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits);
