@@ -27,6 +27,8 @@ case_the_server_outlives_its_temporary_nodes() {
         machine_agent_start "$name" --temporary
         cluster_await_agent "$name"
     done
+    # m3 may become the only voter before its setting takes effect, and is then permanent until it has handed over.
+    expect_soon_match 60 "the settings" 'TEMPORARY.*m1 .* no.*m2 .* yes.*m3 .* yes' _absent_status
     expect_soon_equal 60 "the voters" 1 voters m1
     _absent_statefulset db 15 'nodeSelector: {kubernetes.io/hostname: m1}'
     await_ready m1 1
