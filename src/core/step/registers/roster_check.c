@@ -37,20 +37,32 @@ void roster_check_heard(struct roster_check *check, uint64_t node)
             check->peers[i] = check->peers[--check->peers_count];
 }
 
+static void describe_timeout(struct core *core, const struct roster_check *check, struct buf *why)
+{
+    struct member_view peer;
+    buf_append_text(why, "the voters may have been replaced, ");
+    if (check->peers_count == 0) {
+        buf_append_text(why, "because this node was paused. Try again");
+        return;
+    }
+    buf_append_text(why, "and node ");
+    if (member_find(core->members, check->peers[0], &peer))
+        buf_append_bytes(why, peer.record->name);
+    buf_append_text(why, " has not said which ones it knows. Try again. If this lasts, power that "
+                         "node off");
+}
+
 enum roster_check_outcome roster_check_continue(struct core *core, struct roster_check *check,
                                                 struct buf *why)
 {
-    struct member_view peer;
-    if (check->peers_count == 0)
-        return ROSTER_CHECK_DONE;
+    /* A node that was paused reads responses that are as old as the pause, so the deadline applies
+     * even if every peer has responded. */
     if (core->now.boot_ms >= check->until_boot_ms) {
-        buf_append_text(why, "the voters may have been replaced, and node ");
-        if (member_find(core->members, check->peers[0], &peer))
-            buf_append_bytes(why, peer.record->name);
-        buf_append_text(why, " has not said which ones it knows. Try again. If this lasts, power "
-                             "that node off");
+        describe_timeout(core, check, why);
         return ROSTER_CHECK_FAILED;
     }
+    if (check->peers_count == 0)
+        return ROSTER_CHECK_DONE;
     if (core->now.boot_ms >= check->query_boot_ms)
         for (size_t i = 0; i < check->peers_count; i++)
             check->query_boot_ms = roster_ask_peer(core, check->peers[i]);

@@ -438,6 +438,24 @@ START_TEST(a_reset_waits_for_the_roster_of_every_live_peer)
 }
 END_TEST
 
+/* The response waits in the socket of the paused node, and is the first thing that it reads. */
+START_TEST(a_response_from_before_a_pause_allows_no_reset)
+{
+    const uint64_t pause_ms = 20000;
+    start(5);
+    for (size_t i = 0; i < 3; i++)
+        cluster_kill(&c, i);
+    cluster_run(&c, 20000);
+    const uint64_t request = request_reset(4, "p0,p1,p2");
+    c.peers[3].distance_ms = pause_ms;
+    c.peers[4].is_paused = true;
+    cluster_run(&c, pause_ms + 1);
+    c.peers[4].is_paused = false;
+    ck_assert_int_eq(await(request)->code, ERROR_CONFLICT);
+    ck_assert_ptr_nonnull(strstr(await(request)->text, "was paused"));
+}
+END_TEST
+
 START_TEST(a_peer_that_never_sends_a_roster_is_named)
 {
     start(5);
@@ -699,6 +717,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_old_voter_yields_as_soon_as_it_is_in_contact, 0, 3);
     tcase_add_loop_test(tcase, an_outdated_roster_is_not_reset, 0, 8);
     tcase_add_loop_test(tcase, a_reset_waits_for_the_roster_of_every_live_peer, 0, 2);
+    tcase_add_test(tcase, a_response_from_before_a_pause_allows_no_reset);
     tcase_add_test(tcase, a_peer_that_never_sends_a_roster_is_named);
     tcase_add_loop_test(tcase, a_handover_survives_a_partition, 0, 12);
     tcase_add_loop_test(tcase, a_shutdown_hands_over_the_vote, 0, 2);
