@@ -1,5 +1,7 @@
 #include "src/api/majority/access_confirmation.h"
 
+#include <sys/param.h>
+
 #include "base/json_foreach.h"
 #include "shoal/coordinator.h"
 #include "shoal/majority.h"
@@ -15,6 +17,7 @@ struct confirmation {
     struct api_request *request;
     void (*proceed)(struct api_request *request);
     json_t *fetched; /* The set of keys, including those that are still awaited. */
+    json_t *queued;  /* An array of the keys that are to be fetched next. */
     size_t awaited_count;
 };
 
@@ -27,7 +30,9 @@ static bool is_own_majority(const struct api *api)
 
 static void confirmation_fini(void *state)
 {
-    json_decref(((struct confirmation *)state)->fetched);
+    struct confirmation *confirmation = state;
+    json_decref(confirmation->fetched);
+    json_decref(confirmation->queued);
 }
 
 static void confirmation_advance(void *state);
@@ -60,24 +65,31 @@ static size_t fetches_allowed(const struct api_request *request)
     return count < FETCHES_MAX ? FETCHES_MAX - count : 1;
 }
 
+static void queue_new_sources(struct confirmation *confirmation)
+{
+    json_auto_t *sources = access_sources(confirmation->request);
+    JSON_OBJECT_FOREACH (key, unused, sources)
+        if (json_object_get(confirmation->fetched, key) == NULL)
+            json_array_append_new(confirmation->queued, json_string(key));
+}
+
 /* Starts to fetch the sources that have not been fetched yet. Returns false if there are none. */
 static bool fetch_sources(struct confirmation *confirmation)
 {
     struct api_request *request = confirmation->request;
     const struct api_host *host = &request->api->host;
-    json_auto_t *sources = access_sources(request);
-    const char *keys[FETCHES_MAX];
-    const size_t count_max = fetches_allowed(request);
-    size_t count = 0;
-    JSON_OBJECT_FOREACH (key, unused, sources)
-        if (count < count_max && json_object_get(confirmation->fetched, key) == NULL)
-            keys[count++] = key;
+    if (json_array_size(confirmation->queued) == 0)
+        queue_new_sources(confirmation);
+    const size_t queued_count = json_array_size(confirmation->queued);
+    const size_t count = MIN(queued_count, fetches_allowed(request));
     confirmation->awaited_count = count;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = queued_count; i-- > queued_count - count;) {
+        const char *key = json_string_value(json_array_get(confirmation->queued, i));
         const struct core_request fetch = {
-            .verb = CORE_FETCH, .key = keys[i], .commit = CORE_COMMIT_QUORUM};
-        json_object_set_new(confirmation->fetched, keys[i], json_true());
+            .verb = CORE_FETCH, .key = key, .commit = CORE_COMMIT_QUORUM};
+        json_object_set_new(confirmation->fetched, key, json_true());
         host->submit(host->context, &fetch, on_source_fetched, request_await(request, true));
+        json_array_remove(confirmation->queued, i);
     }
     return count > 0;
 }
@@ -106,8 +118,8 @@ void confirm_access(struct api_request *request, void (*proceed)(struct api_requ
     }
     struct confirmation *confirmation = request_suspend(
         request, sizeof(*confirmation), (struct pending){.release = confirmation_fini});
-    *confirmation =
-        (struct confirmation){.request = request, .proceed = proceed, .fetched = json_object()};
+    *confirmation = (struct confirmation){
+        .request = request, .proceed = proceed, .fetched = json_object(), .queued = json_array()};
     confirmation_advance(confirmation);
 }
 

@@ -305,6 +305,19 @@ static void give_aggregated_role(void)
     obtain(ACCESS, "{'name':'eve','role':'none'}");
 }
 
+/* A confirmation fetches these bindings in several rounds, and "eve" in neither the first nor the
+ * last. */
+static void give_role_among_many(void)
+{
+    for (int i = 0; i < 20; i++) {
+        as_root("POST", RBAC "clusterrolebindings",
+                "{'metadata':{'generateName':'a'}," BINDS(USER("eve"), "view") "}");
+        as_root("POST", RBAC "clusterrolebindings",
+                "{'metadata':{'generateName':'z'}," BINDS(USER("eve"), "view") "}");
+    }
+    give_aggregated_role();
+}
+
 static void delete_binding(void)
 {
     as_root("DELETE", RBAC "clusterrolebindings/eve", "");
@@ -421,6 +434,7 @@ static const struct {
     {give_aggregated_role, delete_binding},
     {give_aggregated_role, delete_role},
     {give_aggregated_role, remove_label},
+    {give_role_among_many, delete_binding},
     {give_account, delete_binding},
     {give_account, delete_account},
     {give_account, delete_kept_account},
