@@ -35,7 +35,7 @@ enum agent_work {
 
 RB_HEAD(agent_pods, agent_pod);
 
-/* The longest wait for the peers before an agent replaces the kernel's rules and the ingress
+/* The longest wait for the peers before an agent replaces the rules for Services and the ingress
  * proxy's table. Until then, what the previous agent has left there is more complete. */
 #define AGENT_CATCH_UP_MS 10000
 
@@ -59,7 +59,7 @@ struct agent {
     uint64_t pods_memory_bytes; /* Of the host, whatever --capacity says. */
     bool behind_nat;            /* Peers cannot connect to `advertise` (cluster/nat_detection.h). */
     bool serves_api;            /* The API accepts clients. */
-    bool is_catching_up;        /* It leaves the rules for Services and NetworkPolicies alone. */
+    bool is_catching_up;        /* It leaves the rules for Services alone. */
     bool serves_http;           /* The cluster has Ingresses, which the ingress proxy serves. */
 
     /* The modules that the agent connects. Each is NULL until startup reaches it. */

@@ -60,6 +60,27 @@ YAML
     expect_soon 10 "m3 follows changes again" eval '! machine_exec m6 curl -sSf -m 1 "$url"'
 }
 
+# While a restarted agent catches up, it already accepts writes and starts pods.
+case_a_restarted_agent_enforces_a_new_policy_while_it_catches_up() {
+    local url
+    given_disposable_cluster
+    machine_exec m3 shoal apply -f - <<'YAML'
+{apiVersion: v1, kind: Pod, metadata: {name: near, labels: {app: near}}, spec: {nodeName: m3, terminationGracePeriodSeconds: 1,
+ containers: [{name: web, image: "shoal.example/web:1"}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: near}, spec: {type: NodePort, selector: {app: near}, ports: [{port: 8080, nodePort: 30080}]}}
+YAML
+    url=http://$(machine_address m3):30080/
+    expect_soon 30 "the node port of m3" machine_exec m6 curl -sSf -m 5 "$url"
+    machine_signal m3 agent TERM
+    expect_soon 10 "the agent has ended" eval '! machine_spawned m3 agent'
+    _block m3 "meta l4proto { tcp, udp } th sport 7600 drop; meta l4proto { tcp, udp } th dport 7600"
+    cluster_agent_start m3
+    machine_exec m3 shoal apply -f - <<<'{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}}}'
+    expect_soon_match 3 "the rules of the policy" policies machine_exec m3 nft list tables
+    expect_fail 28 machine_exec m6 curl -sS -m 1 "$url"
+}
+
 # There are enough namespaces that m3 enforces the quotas of some.
 case_a_blocked_link_stops_no_write_under_a_quota() {
     local number writers=()

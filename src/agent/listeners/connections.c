@@ -202,6 +202,7 @@ static void listen_when_synced(struct agent *agent)
     int status = uv_listen((uv_stream_t *)&agent->listeners->socket, 128, on_local);
     agent->serves_api = true;
     api_port_reconcile(agent);
+    services_changed(agent);
     if (status < 0) {
         error_set(&agent->fatal, ERROR_IO, "cannot listen on %s/shoal.sock: %s",
                   agent->options->run_dir, uv_strerror(status));
@@ -209,9 +210,9 @@ static void listen_when_synced(struct agent *agent)
     }
 }
 
-/* An agent that has not synchronized lacks the pods of other nodes, so its rules would refuse
- * connections that those of the previous agent still forward. After a boot there are no such rules,
- * and the node's own pods need theirs, so the agent then waits no longer than for its API. */
+/* An agent that has not synchronized lacks the pods of other nodes, so its Services would refuse
+ * connections that the rules of the previous agent still forward. After a boot there are no such
+ * rules, and the node's own pods need theirs, so the agent then waits only as long as its API. */
 static void end_catching_up(struct agent *agent)
 {
     const bool has_rules = agent->podnet != NULL && podnet_was_adopted(agent->podnet);

@@ -193,9 +193,10 @@ static void on_timer(uv_timer_t *timer)
 {
     struct policy_feed *feed = timer->data;
     struct core *core = feed->agent->core;
-    /* Keep the previous agent's rules until this agent knows about all pods. */
+    /* The previous agent's rules stay until this agent knows the pods of its peers, but not once it
+     * accepts writes: a new policy or pod needs its rules, even if they admit too few clients. */
     uint64_t revision = 1 + services_policies_revision(core_services(core));
-    if (revision == feed->revision || feed->agent->is_catching_up || core_awaits_lost_objects(core))
+    if (revision == feed->revision || !feed->agent->serves_api || core_awaits_lost_objects(core))
         return;
     arena_clear(&feed->arena);
     static const char *const sources[] = {"networkpolicies.networking.k8s.io/", NULL};
