@@ -12,6 +12,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/tree.h"
+#include "os/clock.h"
 #include "src/node/disk/disk_internal.h"
 #include "src/node/disk/pages.h"
 
@@ -38,6 +39,7 @@ struct copy {
     uint8_t *pages;
     size_t size_bytes; /* Includes VALUE_OFFSET. */
     uint64_t hash;
+    uint64_t verified_until_ms; /* On the monotonic clock. */
     /* Valid unless the state is COPY_UNSTORED. */
     enum disk_table table;
     struct bytes key;
@@ -117,13 +119,17 @@ static void verify_copy(struct copy *copy)
         (void)madvise(copy->pages, copy->size_bytes, MADV_WILLNEED);
     if (hash_of(copy) != copy->hash)
         exit_unreadable(copy);
+    copy->verified_until_ms = monotonic_ms() + MAPPED_VERIFIED_MS;
     set_state(copy, COPY_OPEN);
 }
 
 void mapped_verify(const uint8_t *data)
 {
     struct copy *copy = copy_at(data);
-    if (copy != NULL && copy->state >= COPY_OPEN)
+    if (copy == NULL || copy->state < COPY_OPEN)
+        return;
+    /* The pages of a closed copy may come from the disk again. */
+    if (copy->state == COPY_CLOSED || monotonic_ms() >= copy->verified_until_ms)
         verify_copy(copy);
 }
 

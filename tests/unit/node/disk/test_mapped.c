@@ -2,7 +2,9 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
+#include <time.h>
 
+#include "base/hash.h"
 #include "base/prng.h"
 #include "disk/mapped.h"
 #include "tests/unit/node/disk/disk_fixture.h"
@@ -166,6 +168,31 @@ START_TEST(damaged_and_unreadable_copies_fail_verification)
 }
 END_TEST
 
+START_TEST(a_verification_expires)
+{
+    const uint8_t *copy = begin();
+    const int fd = open(fixture_path("state.mdb"), O_WRONLY | O_CLOEXEC);
+    mapped_verify(copy);
+    ck_assert_int_eq(pwrite(fd, "x", 1, offset_of(copy)), 1);
+    usleep(2 * MAPPED_VERIFIED_MS * 1000);
+    ck_assert_int_eq(status_after(mapped_verify, copy), W_EXITCODE(1, 0));
+}
+END_TEST
+
+/* A controller looks up its workload for each of 100,000 replicas. */
+START_TEST(a_burst_of_lookups_costs_little_more_than_one)
+{
+    const uint8_t *copy = begin();
+    const clock_t start = clock();
+    for (uint64_t seed = 0; seed < 1000; seed++)
+        ck_assert_uint_ne(hash64(copy, VALUE_BYTES, seed), 0);
+    const clock_t hashed = clock();
+    for (int i = 0; i < 10000; i++)
+        mapped_verify(copy);
+    ck_assert_int_lt(clock() - hashed, hashed - start);
+}
+END_TEST
+
 static void raise_bus_error(const uint8_t *copy)
 {
     (void)raise(SIGBUS);
@@ -185,6 +212,8 @@ int main(void)
     tcase_add_test(cases, a_copy_stays_in_memory_if_the_file_has_other_bytes);
     tcase_add_test(cases, copies_survive_the_reuse_of_pages);
     tcase_add_loop_test(cases, damaged_and_unreadable_copies_fail_verification, 0, 2);
+    tcase_add_test(cases, a_verification_expires);
+    tcase_add_test(cases, a_burst_of_lookups_costs_little_more_than_one);
     tcase_add_test(cases, other_faults_still_crash);
     return fixture_run(cases, "node/disk/mapped");
 }

@@ -14,7 +14,10 @@
 /* Returns a copy of `value`, or NULL if it could not be mapped later or there are too many. */
 const uint8_t *mapped_copy(struct bytes value);
 void mapped_release(const uint8_t *data);
-/* Verifies the copy that contains `data`, if there is one. */
+/* A reader uses a copy for a while after it has verified it, so a verification holds this long.
+ * Hashing the copy for each lookup would stall a loop over the replicas of a large workload. */
+#define MAPPED_VERIFIED_MS 10
+/* Verifies the copy that contains `data`, if there is one and its last verification has expired. */
 void mapped_verify(const uint8_t *data);
 /* Verifies the closed copy that was verified least recently. */
 void mapped_verify_oldest(void);
